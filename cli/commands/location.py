@@ -113,7 +113,6 @@ def _print_token(answer: api.LocationToken, as_json: bool) -> None:
     print_text(f"{where}. It contains the token, which is not shown again.\n\n{answer.setup}")
     if answer.sign_of_life:
         print_text(f"\nFor a sign of life, with --silent-after:\n\n{answer.sign_of_life}")
-    _warn_of_ties(answer.location)
 
 
 def _print_details(details: api.RemoteLocationDetails) -> None:
@@ -131,10 +130,3 @@ def _print_details(details: api.RemoteLocationDetails) -> None:
             f"so do not assign that name to a target.\n\n{details.how_to_test}\n"
             f"To do without the test: garant location change {details.location} --dismiss TARGET"
         )
-    _warn_of_ties(details)
-
-
-def _warn_of_ties(location: api.RemoteLocation) -> None:
-    if tied := ", ".join(location.tied_targets):
-        advice = "A tie leaves the state as it was. Use an odd number of locations that call regularly."
-        click.echo(f"warning: the votes on {tied} can tie. {advice}", err=True)

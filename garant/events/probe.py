@@ -22,6 +22,8 @@ MAX_RESULTS = 1_000
 """The maximum number of results in one `ProbeResults` event, and of targets in one `TargetsObserved`
 event."""
 ProbeOutcome = Literal["up", "down", "unknown"]
+PRESUMED_UP = "monitor: reports no outage, so presumed up"
+"""The error text of an "unknown" result that counts as up if no location voted up or down on its check."""
 RoundTripTime = Annotated[int, Meta(le=86_400_000_000)]
 """The round-trip time of a check, in microseconds."""
 RequestCount = Annotated[int, Meta(ge=0, le=2**63 - 1)]

@@ -1,7 +1,6 @@
 # One file for all agents. Each runs with `garant run probe --config FILE --location NAME`.
 # Try it: `garant target check --config FILE`.
 
-# An odd number: two locations that disagree decide nothing.
 locations: [zurich, frankfurt, paris]
 
 # Loopback and private addresses are refused unless allowed here: allow: [loopback, private]

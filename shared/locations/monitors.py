@@ -20,6 +20,7 @@ from garant.events import (
     ReportedChange,
     TargetConfigured,
 )
+from garant.events.probe import PRESUMED_UP
 from garant.time import HOUR, MINUTE, SECOND, Instant
 
 MONITOR_CHECK = "monitor"
@@ -187,15 +188,24 @@ def explain_silence(location: LocationConfigured, heard: LocationHeard | None, n
 
 
 def vote(
-    location: LocationConfigured, product: str, silence: str | None, *, has_outage: bool, has_agents: bool
+    location: LocationConfigured,
+    product: str,
+    silence: str | None,
+    *,
+    has_outage: bool,
+    has_agents: bool,
+    is_alone: bool,
 ) -> tuple[ProbeOutcome, str | None]:
-    """A monitor's vote on a target, as (outcome, error text). If a monitor sends no heartbeats, it could be
-    dead rather than quiet. So it votes "unknown" instead of "up" if agents also probe the target."""
+    """A monitor's vote on a target, as (outcome, error text). A monitor that reports no outage has measured
+    nothing, so it votes "up" only if it `is_alone`, where it can outvote nobody. If it sends no heartbeats,
+    it could be dead rather than quiet, so it does not even stand in for agents that have stopped."""
     if silence is not None:
         return "unknown", silence
     if has_outage:
         return "down", REPORTED_BY + product
-    return ("unknown", NO_OUTAGE_REPORTED) if has_agents and location.silent_after_s is None else ("up", None)
+    if has_agents and location.silent_after_s is None:
+        return "unknown", NO_OUTAGE_REPORTED
+    return ("up", None) if is_alone else ("unknown", PRESUMED_UP)
 
 
 def find_lone_monitors(because: Sequence[Evidence]) -> tuple[str, ...]:

@@ -151,7 +151,7 @@ def test_a_misspelt_name_is_seen_and_its_late_outage_leads_to_a_correction(ida: 
     expect(ida.get_by_role("region", name="Names without a target")).to_contain_text("Deopt")
 
 
-def test_an_agent_is_added_with_a_warning_of_ties_and_removed_after_a_question(ida: Page) -> None:
+def test_an_agent_is_added_and_removed_after_a_question(ida: Page) -> None:
     target = add_target("Warehouse", "zurich")
     for _ in range(2):  # the second time as if the first answer had been lost
         ida.goto("/locations/new")
@@ -160,12 +160,11 @@ def test_an_agent_is_added_with_a_warning_of_ties_and_removed_after_a_question(i
         ida.get_by_label("Name").fill("branch")
         pick(ida, "Targets", "Warehouse")
         ida.get_by_role("button", name="Add a location").click()
-        expect(ida.get_by_text(re.compile("Votes can tie on warehouse|already exists"))).to_be_visible()
+        expect(ida.get_by_text(re.compile("GARANT_AGENT_TOKEN=branch_|already exists"))).to_be_visible()
     ida.get_by_role("link", name="Open branch").click()
     ida.get_by_role("link", name="Replace token").click()
     ida.get_by_role("button", name="Replace token").click()
     expect(ida.locator("#setup")).to_contain_text("GARANT_AGENT_TOKEN=branch_")
-    expect(ida.get_by_text("In a tie the status stays as it was")).to_be_visible()
     ida.get_by_role("link", name="Continue").click()
     ida.get_by_role("link", name="Remove").click()
     expect(ida.get_by_text("loses this location’s vote")).to_be_visible()

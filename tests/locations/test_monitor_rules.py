@@ -8,11 +8,13 @@ import random
 import pytest
 
 from garant.events import MAX_CHANGES, LocationHeard
+from garant.events.probe import PRESUMED_UP
 from garant.time import HOUR, MINUTE, SECOND, Instant
 from shared.locations import monitors
 from shared.locations.formats import read_call
 from shared.locations.monitors import Report
 from tests.locations.receiver import alert_call, location, target
+from tests.sla.probe_story import T0, UptimeStory, declared, result
 
 KUMA = location("kuma", "json")
 DAY_S = 1_793_491_200
@@ -108,7 +110,7 @@ def test_a_name_belongs_to_the_chosen_target_or_to_an_assigned_one_that_is_calle
 @pytest.mark.parametrize(
     ("silent_after_s", "heard_ago", "has_outage", "has_agents", "vote"),
     [
-        (600, 600 * SECOND, False, True, ("up", None)),
+        (600, 600 * SECOND, False, True, ("unknown", PRESUMED_UP)),
         (600, 601 * SECOND, False, False, ("unknown", monitors.NO_SIGN_OF_LIFE)),
         (600, 601 * SECOND, True, False, ("unknown", monitors.NO_SIGN_OF_LIFE)),
         (None, None, False, False, ("unknown", monitors.NEVER_CALLED)),
@@ -123,7 +125,37 @@ def test_a_monitor_that_may_be_dead_cannot_outvote_agents(
     monitor, now = location("kuma", "json", silent_after_s=silent_after_s), 1_000 * HOUR
     heard = None if heard_ago is None else LocationHeard("kuma", Instant(now - heard_ago))
     silence = monitors.explain_silence(monitor, heard, now)
-    assert monitors.vote(monitor, "Gatus", silence, has_outage=has_outage, has_agents=has_agents) == vote
+    options = {"has_outage": has_outage, "has_agents": has_agents, "is_alone": not has_agents}
+    assert monitors.vote(monitor, "Gatus", silence, **options) == vote
+
+
+@pytest.mark.parametrize(
+    ("locations", "state"),
+    [
+        ("down quiet", "down"),
+        ("down lively", "down"),
+        ("down lively lively", "down"),
+        ("alerting quiet", "down"),
+        ("alerting lively lively", "down"),
+        ("alerting up lively", "up"),
+        ("quiet", "up"),
+        ("quiet quiet", "up"),
+        ("unknown lively", "up"),
+        ("unknown quiet", "unmeasured"),
+    ],
+)
+def test_a_monitor_that_reports_no_outage_decides_only_if_nobody_has_measured(locations, state):
+    """Agents are named after their result. A lively monitor sends heartbeats, and a quiet one does not."""
+    kinds = {f"at-{number}": kind for number, kind in enumerate(locations.split())}
+    agents = {name for name, kind in kinds.items() if kind in ("up", "down", "unknown")}
+    story = UptimeStory(declared(locations=list(kinds), confirm_down=1, confirm_up=1))
+    story.vote(0, "u" * len(kinds), locations=list(kinds))
+    for name, kind in kinds.items():
+        monitor = location(name, "json", silent_after_s=600 if kind == "lively" else None)
+        options = {"has_outage": kind == "alerting", "has_agents": bool(agents), "is_alone": len(kinds) == 1}
+        outcome, error = (kind, None) if name in agents else monitors.vote(monitor, "Gatus", None, **options)
+        story.record(result(T0 + MINUTE, outcome, name, error=error), T0 + MINUTE + SECOND)
+    assert story.changes()[-1][1] == state
 
 
 ALERTMANAGER = location("main", "alertmanager", repeats_every_s=300)

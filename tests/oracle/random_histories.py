@@ -19,6 +19,7 @@ from tests.oracle.clock import (
     show,
 )
 from tests.oracle.history import START_EVENTS
+from tests.oracle.target_states import PRESUMED_UP
 from tests.oracle.terms import BUILT_IN_TERMS
 
 Line = dict[str, Any]
@@ -370,7 +371,9 @@ def probe_history(seed: int) -> list[Line]:
                 if rng.random() < 0.05:
                     outcome = rng.choice(("up", "down", "unknown"))
                 about = {"target": "T-1", "check": check["check"], "location": location, "slot": show(slot)}
-                result = {**about, "outcome": outcome, "rtt_us": None, "error": None}
+                is_monitor = seed % 2 and location == "genf"
+                error = PRESUMED_UP if is_monitor and outcome == "unknown" else None
+                result = {**about, "outcome": outcome, "rtt_us": None, "error": error}
                 line += _lines_of([(slot + 2000, {"type": "ProbeResult", **result})])
         slot += step
     return line + _lines_of([(day_start(date(2027, 1, 1)), {"type": "ClockAdvanced"})])

@@ -42,10 +42,7 @@ class RemoteLocation(Answer):
     )
     problem_at: TimeText | None
     targets: list[str] = Field(description="The ids of the targets that are assigned to this location")
-    tied_targets: list[str] = Field(
-        description="The targets of this location for which the locations' votes on up or down could end in "
-        "a tie"
-    )
+    tied_targets: list[str] = Field(default=[], description="Always empty. See `GET /disagreements`")
     untested_targets: list[str] = Field(
         default=[],
         description="The targets for which this monitor has never sent an alert, unless staff dismissed the "

@@ -178,13 +178,6 @@ class Configuration(StrictModel):
     def warnings(self) -> list[str]:
         """Returns a warning for everything that is allowed but probably not intended."""
         warnings = []
-        for count, names in sorted(_by_location_count(self).items()):
-            if count % 2 == 0:
-                which = f"{names[0]} and {len(names) - 1} more" if len(names) > 1 else names[0]
-                warnings.append(
-                    f"{which}: probed from {count} locations, an even number: if half of them say up "
-                    "and half say down, the state does not change; use an odd number"
-                )
         for target in self.targets:
             warnings += [
                 f"{target.target}: the header {header.name} of {check.check} looks like a secret; "
@@ -210,13 +203,6 @@ class Configuration(StrictModel):
                 "is gone; add at least one external endpoint, preferably three"
             )
         return warnings
-
-
-def _by_location_count(configuration: Configuration) -> dict[int, list[str]]:
-    names: dict[int, list[str]] = {}
-    for target in configuration.targets:
-        names.setdefault(len(configuration.locations_of(target)), []).append(target.target)
-    return names
 
 
 def load(path: Path, location: str | None = None) -> Configuration:

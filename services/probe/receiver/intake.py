@@ -213,8 +213,14 @@ class Intake:
             if target.interval_s * SECOND == interval_ms:
                 has_agents = bool(monitors.without_monitors(self.assignments.locations, target.locations))
                 unknown = monitors.REPEATS_STOPPED if name in expired else silence
+                is_alone = len(target.locations) == 1
                 outcome, error = monitors.vote(
-                    location, product, unknown, has_outage=name in down, has_agents=has_agents
+                    location,
+                    product,
+                    unknown,
+                    has_outage=name in down,
+                    has_agents=has_agents,
+                    is_alone=is_alone,
                 )
                 required = (one.check for one in target.checks if one.required)
                 yield from (CheckOutcome(name, check, outcome, None, error) for check in required)

@@ -22,7 +22,6 @@ from shared.locations.monitors import (
     is_down,
     match_names,
     remove_test_prefix,
-    vote,
     without_monitors,
 )
 
@@ -49,19 +48,9 @@ class LocationViews:
 
     def steady_voters(self, target: TargetConfigured) -> list[str]:
         """The locations that have a say while the target is up. Some monitors count only during outages."""
-        state = self._projection.state
-        agents = without_monitors(state.locations, target.locations)
-        return [
-            name
-            for name in target.locations
-            if name in agents
-            or vote(state.locations[name], "", None, has_outage=False, has_agents=bool(agents))[0] == "up"
-        ]
-
-    def _could_tie(self, target: TargetConfigured) -> bool:
-        # A monitor that votes only during outages adds one vote then, so one of the two numbers is even.
-        voters = len(self.steady_voters(target))
-        return voters % 2 == 0 or voters < len(target.locations)
+        added = self._projection.state.locations
+        agents = without_monitors(added, target.locations)
+        return [one for one in target.locations if not agents or one in agents or added[one].silent_after_s]
 
     def _list_untested(self, location: LocationConfigured, targets: dict[str, TargetConfigured]) -> list[str]:
         if not location.monitor or self.unreadable:
@@ -93,7 +82,6 @@ class LocationViews:
             "problem": unknown or heard.problem,
             "problem_at": now if unknown else heard.problem_at,
             "targets": sorted(targets),
-            "tied_targets": sorted(name for name, one in targets.items() if self._could_tie(one)),
             "untested_targets": self._list_untested(location, targets),
             "author": location.author,
             "added_at": location.added_at,

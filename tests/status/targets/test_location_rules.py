@@ -1,4 +1,4 @@
-"""Ties, suggested corrections and conditions of the locations that report over HTTPS, without Kafka."""
+"""Suggested corrections and conditions of the locations that report over HTTPS, without Kafka."""
 
 from __future__ import annotations
 
@@ -87,26 +87,6 @@ class Installation:
 
     def conditions(self, now: int = NOW) -> set[str]:
         return {name for name, _ in find_in_locations(self.state, self.views, self.results, now)}
-
-
-@pytest.mark.parametrize(
-    ("locations", "can_tie"),
-    [
-        ("agent", False),
-        ("quiet", False),
-        ("agent local", True),
-        ("quiet local", True),
-        ("lively local", True),
-        ("quiet quiet2", True),
-        ("quiet agent local", True),
-        ("quiet quiet2 local", True),
-        ("lively agent local", False),
-        ("quiet quiet2 lively", False),
-    ],
-)
-def test_votes_can_tie_where_an_even_number_can_be_cast(locations: str, can_tie: bool) -> None:
-    site = Installation(*locations.split())
-    assert bool(site.views.describe(site.state.locations[locations.split()[0]], NOW).tied_targets) == can_tie
 
 
 @pytest.mark.parametrize(

@@ -84,7 +84,7 @@ def test_an_agent_is_added_heard_given_a_new_token_and_removed(
     assert accepted(page, "GET", "/receiver") == {"url": RECEIVER}
     added = accepted(page, "POST", "/locations", {"location": "paris", "targets": ["shop"]})
     assert added["token"] in added["setup"]
-    assert (added["location"]["state"], added["location"]["tied_targets"]) == ("new", ["shop"])
+    assert added["location"]["state"] == "new"
     assert last_published(topics, TargetConfigured).locations == ("zurich", "paris")
 
     publish(topics, LocationHeard("paris", wall_clock()), result("paris", "shop", "icmp"))

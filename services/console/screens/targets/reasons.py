@@ -56,7 +56,7 @@ _REASONS = {
     "agent: ca_file ": "ca_file",
     NEVER_CALLED: "never_called",
     NO_SIGN_OF_LIFE: "no_sign_of_life",
-    NO_OUTAGE_REPORTED: "no_outage_reported",
+    NO_OUTAGE_REPORTED: "no_outage_reported",  # also the prefix of PRESUMED_UP
     REPEATS_STOPPED: "repeats_stopped",
     REPORTED_BY: "reported",
 }

@@ -8,6 +8,7 @@ from msgspec import Struct
 
 from garant.client import quote_path
 from garant.client.status.targets import LocationResponse, ResultResponse
+from garant.events.probe import PRESUMED_UP
 from garant.time import MINUTE, SECOND, parse_instant
 from services.console.screens.targets.reasons import explain_reason
 from services.console.staff.request import RequestContext
@@ -55,14 +56,18 @@ def describe_result(locale: Locale, result: ResultResponse) -> Finding:
     reason = result.warning or result.error or ("" if outcome == "up" else "?")
     label, advice = explain_reason(locale, reason) if reason else ("", "")
     text, tone = label, "down" if outcome == "down" else "warn" if reason else "up"
-    if reason in (NEVER_CALLED, NO_OUTAGE_REPORTED):  # a monitor has no vote, but nothing is wrong
+    if reason in (
+        NEVER_CALLED,
+        NO_OUTAGE_REPORTED,
+        PRESUMED_UP,
+    ):  # no vote, but nothing is wrong
         tone = "grey"
     if outcome == "up":
         text = locale.text("state_up")  # a monitor's vote has no round trip
         if rtt is not None:
             text = locale.text("round_trip", ms=f"{rtt:g}" if rtt >= 1 else "< 1")
         text += f", {label}" if label else ""
-    if advice and outcome != "down":
+    if advice and outcome != "down" and reason != PRESUMED_UP:
         advice += " " + locale.text(f"counts_{outcome}")
     return Finding(result.location, text, tone, result.at, outcome == "up", reason, label, advice)
 

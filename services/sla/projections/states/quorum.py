@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING
 from msgspec import Struct
 
 from garant.events import Evidence, ProbeOutcome, State, TargetDeclared
+from garant.events.probe import PRESUMED_UP
 from garant.time import SECOND
 
 if TYPE_CHECKING:
@@ -133,8 +134,9 @@ def judge_slot(
     """Returns the target's state in the slot, and the checks (one bit each) that are down after the slot.
 
     The majority of locations decides each check. In a tie, the check keeps its previous result, which is
-    given in `down_checks`. A check without any vote for up or down is unmeasured. The target is down if any
-    check is down, otherwise unmeasured if any check is unmeasured, and otherwise up.
+    given in `down_checks`. A check without any vote for up or down is up if a monitor presumes so, and
+    otherwise unmeasured. The target is down if any check is down, otherwise unmeasured if any check is
+    unmeasured, and otherwise up.
     """
     row = (1 << location_count) - 1
     down = unmeasured = False
@@ -142,6 +144,9 @@ def judge_slot(
         bit = 1 << check
         ups = (votes.up >> check * location_count & row).bit_count()
         downs = (votes.down >> check * location_count & row).bit_count()
+        if ups == downs == 0 and votes.errors:
+            voters = range(check * location_count, (check + 1) * location_count)
+            ups = sum(votes.errors.get(voter) == PRESUMED_UP for voter in voters)
         if ups == downs == 0:
             unmeasured = True
             continue
