@@ -89,6 +89,22 @@ def change_location(location: str, add_target: tuple[str], remove_target: tuple[
     _print_details(STATUS.call(api.CHANGE_LOCATION, location, body=given))
 
 
+@app.command("disagreements")
+@click.option("--location", help="Only those of this location.")
+@click.option("--target", help="Only those about this target.")
+@click.option("--dismiss", is_flag=True, help="Dismiss the listed times, which then stay uptime.")
+@json_option
+def list_disagreements(dismiss: bool, as_json: bool, **wanted: str | None) -> None:
+    """List uptime in which a location saw a target down.
+
+    To record such a time as downtime, use `garant target correct`.
+    """
+    found = STATUS.call(api.LIST_DISAGREEMENTS, **wanted)
+    if dismiss and found:
+        STATUS.call(api.DISMISS_DISAGREEMENTS, body={"ids": [one.id for one in found]})
+    print_rows(found, ("location", "target", "starts_at", "ends_at"), as_json)
+
+
 @app.command("token")
 @_location
 @json_option

@@ -73,6 +73,7 @@ from services.status.targets.target_name import name_of_target
 from services.status.targets.target_view import TargetViews
 from services.status.terms.api import terms_routes
 from services.status.unconfirmed.api import unconfirmed_routes
+from services.status.unconfirmed.disagreements import disagreement_routes, interval_of
 from services.status.unconfirmed.downtime import ReportedSpan
 from services.status.unconfirmed.watch import MonitorWatch
 from services.status.writing.api import preview_routes
@@ -148,7 +149,9 @@ async def _run(
     projection = open_projection(config, snapshot, clock(), settings.silent_after_ms)
     consumer = EventConsumer(kafka, projection, snapshot, settings.save_every_s, clock)
     written = TextWatcher(home / "status.texts")
-    results = LatestResults(kafka, clock, projection.note_declaration)
+    results = LatestResults(
+        kafka, clock, projection.note_declaration, lambda one: interval_of(projection.state, one)
+    )
     monitors = MonitorWatch(engine, projection, results, clock)
     feed: PageFeed = PageFeed(folder, lambda: writer.has_page)
     writer = PageWriter(
@@ -219,6 +222,7 @@ async def _run(
         preview_routes(engine, projection, lambda: writer.site, clock),
         account_routes(replica, clock, signer, name_target, read_spans),
         unconfirmed_routes(consumer, replica, monitors, clock),
+        only_when(consumer.check_caught_up, disagreement_routes(engine, projection, clock)),
         late_fact_routes(replica),
         only_when(consumer.check_caught_up, impact_routes(engine, projection, views, replica, clock)),
         only_when(

@@ -318,6 +318,21 @@ expired_outages = Table(
 """Outages about which `monitor` fell silent: it should resend its alert while an outage lasts, but stopped
 without reporting a recovery. `down_at` is when the target last went down before the alerts stopped."""
 
+disagreements = Table(
+    "disagreements",
+    metadata,
+    Column("id", String(32), primary_key=True),
+    Column("target", String(200), nullable=False),
+    Column("location", String(200), nullable=False),
+    Column("starts_at", BigInteger, nullable=False),
+    Column("ends_at", BigInteger, nullable=False),
+    Column("alert_at", BigInteger, nullable=False),
+    Column("is_dismissed", Boolean, nullable=False),
+    info=PRIMARY,
+)
+"""Times in which `location` saw a target down while another location saw it up. A location's rows with the
+same `alert_at`, which is the start of the first of them, share one alert."""
+
 activity = activity_table(metadata)
 
 positions = offsets_table(metadata)

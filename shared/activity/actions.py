@@ -95,6 +95,7 @@ _CAUSES = {
     "location.added": ["POST /locations"],
     "location.changed": ["PATCH /locations/{}"],
     "location.token_replaced": ["POST /locations/{}/token"],
+    "location.dismissed": ["POST /disagreements/dismiss"],
     "location.removed": ["DELETE /locations/{}"],
     "signing.replaced": ["POST /signing-keys/replace"],
     "signing.restored": ["POST /signing-keys/restore"],

@@ -51,7 +51,7 @@ def answers():
     """What the services say beside the budgets, by path."""
     empty = """quarantine worklist/emails held incidents staff customers rejections subscription-events terms
         transfers drafts months credits invoices usage contacts tickets locations unconfirmed-outages
-        subscription-names conditions open-items item-settlements"""
+        subscription-names conditions disagreements open-items item-settlements"""
     return {
         **{path: [] for path in empty.split()},
         **dict.fromkeys(("setup", "seller", "overview", "invoice-hold", "measuring-problems")),

@@ -126,7 +126,7 @@ def status(tmp_path, engine, clock):
         api = build_status(
             database, TOKEN, clock, lambda: projection.config, AddressRules(), list, list, routes
         )
-        for path in ("/locations", "/unconfirmed-outages"):
+        for path in ("/locations", "/unconfirmed-outages", "/disagreements"):
             api.add_api_route(path, lambda: [])
         with serve_api(api, "status"):
             yield

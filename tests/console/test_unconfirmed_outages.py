@@ -5,9 +5,9 @@ import time
 from playwright.sync_api import expect
 
 from garant.client import BILLING, STATUS
-from garant.events import Evidence, TargetObserved, TargetStateChanged
+from garant.events import Check, Evidence, ProbeResult, TargetDeclared, TargetObserved, TargetStateChanged
 from garant.events.codec import encode
-from garant.time import DAY, HOUR, Instant, format_instant
+from garant.time import DAY, HOUR, MINUTE, Instant, format_instant
 from tests.console.conftest import find_accessibility_problems
 from tests.garant_up import garant_in
 from tests.waiting import eventually
@@ -55,3 +55,38 @@ def test_a_credit_that_rests_on_a_monitor_waits_until_the_outage_is_confirmed(ol
     expect(olga.get_by_text("Outages confirmed: 1.")).to_be_visible()
     assert STATUS.get("/unconfirmed-outages", target=name) == []
     eventually(lambda: "Under review:" not in olga.request.get(f"/customers/{name}").text())
+
+
+def test_a_disagreement_leads_from_today_to_downtime_and_is_recorded_once(olga, installation, tmp_path):
+    name, start = f"split-{time.time_ns()}", (int(time.time() * 1_000) - 30 * MINUTE) // MINUTE * MINUTE
+    votes = {"oslo": "down", "riga": "down", "kiel": "up", "graz": "up"}
+    target = TargetDeclared(name, name, 60, (Check("icmp", True),), (*votes,), 2, 2, Instant(start))
+    results = [
+        ProbeResult(name, "icmp", location, Instant(start + minute * MINUTE), outcome, None, None)
+        for minute in range(12)
+        for location, outcome in votes.items()
+    ]
+    (tmp_path / "results.jsonl").write_bytes(b"\n".join(map(encode, [target, *results])))
+    garant = garant_in(installation)
+    garant("publish", str(tmp_path / "results.jsonl"))
+
+    alert = "Targets that count as up although oslo saw them down"
+    eventually(lambda: alert in olga.request.get("/today").text())
+    assert "riga" in garant("location", "disagreements", "--target", name)
+    olga.goto("/today")
+    olga.get_by_role("link", name=alert).click()
+    assert find_accessibility_problems(olga) == []
+    olga.get_by_role("listitem").filter(has_text="according to riga").get_by_role(
+        "button", name="Dismiss"
+    ).click()
+    expect(olga.get_by_text("according to riga")).to_have_count(0)
+
+    olga.goto(f"/targets/{name}")
+    with olga.expect_request(lambda one: one.method == "POST") as sent:
+        olga.get_by_role("button", name="Record as downtime").click()
+    expect(olga.get_by_text("Confirmed the report of oslo")).to_be_visible()
+    again = olga.request.post(sent.value.url, data=sent.value.post_data, headers=sent.value.all_headers())
+    assert again.ok
+    (correction,) = STATUS.get(f"/targets/{name}")["corrections"]
+    assert (correction["state"], correction["starts_at"]) == ("down", format_instant(start))
+    assert STATUS.get("/disagreements", target=name) == []

@@ -134,6 +134,16 @@ class UnconfirmedOutage(Answer):
     )
 
 
+class Disagreement(Answer):
+    """Time that counts as uptime although `location` saw the target down. It grows while that goes on."""
+
+    id: str = Field(description="The parts of a disagreement that downtime has interrupted have the same id")
+    target: str
+    location: str
+    starts_at: TimeText
+    ends_at: TimeText
+
+
 class CreditCheck(Answer):
     has_monitors: bool = Field(
         description="Whether any credit could be based on downtime that only an untrusted monitor reported"
@@ -146,6 +156,8 @@ class CreditCheck(Answer):
 
 LIST_UNCONFIRMED_OUTAGES = Endpoint("GET", "/unconfirmed-outages", list[UnconfirmedOutage])
 CHECK_CREDITS = Endpoint("POST", "/unconfirmed-outages/check", CreditCheck)
+LIST_DISAGREEMENTS = Endpoint("GET", "/disagreements", list[Disagreement])
+DISMISS_DISAGREEMENTS = Endpoint("POST", "/disagreements/dismiss", NoneType)
 GET_RECEIVER = Endpoint("GET", "/receiver", ReceiverStatus)
 LIST_LOCATIONS = Endpoint("GET", "/locations", list[RemoteLocation])
 GET_LOCATION = Endpoint("GET", "/locations/{location}", RemoteLocationDetails)

@@ -21,6 +21,7 @@ from services.status.locations.findings import find_in_locations, list_agents_co
 from services.status.locations.location_view import LocationViews
 from services.status.settings import StatusSettings
 from services.status.targets.latest_results import LatestResults
+from services.status.unconfirmed.disagreements import find_disagreements
 from services.status.unconfirmed.watch import MonitorWatch
 from shared.conditions.collect import collect_conditions, drop_pending
 from shared.conditions.declarations import Finding
@@ -109,6 +110,7 @@ class ConditionRounds:
         found += await asyncio.to_thread(find_in_alerts, self._engine, self._clock())
         found += find_in_locations(self._projection.state, self._locations, self._results, self._clock())
         found += await self._monitors.find_conditions()
+        found += await find_disagreements(self._engine, self._projection.state, self._results, self._clock())
         if self._heartbeat_problem:
             found.append(("heartbeat_failing", ConditionCase(detail=self._heartbeat_problem)))
         if self._settings.condition_alerts != "none" and await asyncio.to_thread(self._is_unheard):

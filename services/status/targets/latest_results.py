@@ -38,12 +38,14 @@ _RETRY_S = 2.0
 
 
 class LatestResult(Struct, frozen=True, gc=False):
-    """The result of one check from one location. `slot` is the probe's scheduled time (ms)."""
+    """The result of one check from one location. `slot` is the probe's scheduled time (ms). `failed` has
+    the first and last slot of the latest run of failures, even if the check has recovered since."""
 
     slot: int
     outcome: ProbeOutcome
     rtt_us: int | None
     error: str | None
+    failed: tuple[int, int] | None = None
 
 
 Results = Mapping[tuple[str, str], LatestResult]
@@ -56,13 +58,22 @@ class LatestResults:
     `locations` maps each location to its latest slot (scheduled probe time). `last_slots` does so for
     targets, except slots that the SLA service ignores. Results were read without a gap since `read_from`.
     `is_read` is False until this process has caught up. `on_declared` gets each target that an agent
-    declares.
+    declares. `interval_of` returns a target's probe interval.
     """
 
     def __init__(
-        self, kafka: KafkaSettings, clock: Clock, on_declared: Callable[[TargetDeclared], None]
+        self,
+        kafka: KafkaSettings,
+        clock: Clock,
+        on_declared: Callable[[TargetDeclared], None],
+        interval_of: Callable[[str], int] = lambda _: 0,
     ) -> None:
-        self._kafka, self._clock, self._on_declared = kafka, clock, on_declared
+        self._kafka, self._clock, self._on_declared, self._interval_of = (
+            kafka,
+            clock,
+            on_declared,
+            interval_of,
+        )
         self._results: dict[str, dict[tuple[str, str], LatestResult]] = {}
         self._removed: dict[str, int] = {}
         self.locations: dict[str, int] = {}
@@ -134,7 +145,12 @@ class LatestResults:
             found = self._results.setdefault(one.target, {})
             before = found.get((location, one.check))
             if before is None or not slot < before.slot <= plausible_until:
-                found[location, one.check] = LatestResult(slot, one.outcome, one.rtt_us, one.error)
+                failed = before.failed if before else None
+                if one.outcome == "down":
+                    run = failed if before and before.outcome == "down" else None
+                    goes_on = run and 0 <= slot - run[1] <= _READ_BACK_MS + self._interval_of(one.target)
+                    failed = run[0] if run and goes_on else slot, slot
+                found[location, one.check] = LatestResult(slot, one.outcome, one.rtt_us, one.error, failed)
 
     def _forget_trials(self, now: int) -> None:
         for name in [name for name in self._results if name.startswith(TRIAL_PREFIX)]:

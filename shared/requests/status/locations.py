@@ -49,6 +49,10 @@ class LocationChange(RequestBody):
     )
 
 
+class Dismissal(RequestBody):
+    ids: list[_Name] = Field(max_length=10_000, description="The ids of the disagreements to dismiss")
+
+
 class CreditTotal(RequestBody):
     """A credit's total to check for unconfirmed outages, and the position of the journal entry behind it."""
 

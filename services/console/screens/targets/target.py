@@ -11,12 +11,13 @@ from msgspec import Struct
 
 from garant.choices import Role
 from garant.client import RequestRefused, quote_path
+from garant.client.endpoint import Endpoint
 from garant.client.status.budgets import LIST_BUDGET_CAUSES
 from garant.client.status.locations import (
     GET_LOCATION,
+    LIST_DISAGREEMENTS,
     LIST_LOCATIONS,
     LIST_UNCONFIRMED_OUTAGES,
-    UnconfirmedOutage,
 )
 from garant.client.status.page import GET_PAGE
 from garant.client.status.targets import CORRECT_DOWNTIME, GET_TARGET
@@ -52,7 +53,8 @@ def show(request: StaffRequest, target: str) -> Response:
     """Shows a target's state, latest results, uptime and dependent subscriptions."""
     details = request.status.call(GET_TARGET, target)
     causes = request.start(lambda: fetch_budgets(request.status, LIST_BUDGET_CAUSES, target=target, limit=5))
-    unconfirmed = request.start(lambda: _read_unconfirmed(request, target))
+    unconfirmed = request.start(lambda: _read_doubts(request, LIST_UNCONFIRMED_OUTAGES, target))
+    disagreements = request.start(lambda: _read_doubts(request, LIST_DISAGREEMENTS, target))
     dependents = read_dependents(request, [target]).get(target)
     results = {
         (one.check, one.location): grey_out_old(
@@ -84,15 +86,16 @@ def show(request: StaffRequest, target: str) -> Response:
         dependents=dependents,
         causes=causes(),
         unconfirmed_outages=unconfirmed(),
+        disagreements=disagreements(),
         wording=BudgetWording(request.locale.language),
         on_page="&".join(f"component={quote_path(one)}" for one in details.components),
         months=[(datetime.fromisoformat(f"{one.month}-01").date(), one) for one in details.months],
     )
 
 
-def _read_unconfirmed(request: RequestContext, target: str) -> list[UnconfirmedOutage]:
+def _read_doubts[Item](request: RequestContext, endpoint: Endpoint[list[Item]], target: str) -> list[Item]:
     with ignore_refusal(503):  # the status service is catching up, or its database is down
-        return request.status.call(LIST_UNCONFIRMED_OUTAGES, target=target)
+        return request.status.call(endpoint, target=target)
     return []
 
 
