@@ -89,6 +89,22 @@ def change_location(location: str, add_target: tuple[str], remove_target: tuple[
     _print_details(STATUS.call(api.CHANGE_LOCATION, location, body=given))
 
 
+@app.command("disagreements")
+@click.option("--location", help="Only those of this location.")
+@click.option("--target", help="Only those about this target.")
+@click.option("--dismiss", is_flag=True, help="Dismiss the listed times, which then stay uptime.")
+@json_option
+def list_disagreements(dismiss: bool, as_json: bool, **wanted: str | None) -> None:
+    """List uptime in which a location saw a target down.
+
+    To record such a time as downtime, use `garant target correct`.
+    """
+    found = STATUS.call(api.LIST_DISAGREEMENTS, **wanted)
+    if dismiss and found:
+        STATUS.call(api.DISMISS_DISAGREEMENTS, body={"ids": [one.id for one in found]})
+    print_rows(found, ("location", "target", "starts_at", "ends_at"), as_json)
+
+
 @app.command("token")
 @_location
 @json_option
@@ -113,7 +129,6 @@ def _print_token(answer: api.LocationToken, as_json: bool) -> None:
     print_text(f"{where}. It contains the token, which is not shown again.\n\n{answer.setup}")
     if answer.sign_of_life:
         print_text(f"\nFor a sign of life, with --silent-after:\n\n{answer.sign_of_life}")
-    _warn_of_ties(answer.location)
 
 
 def _print_details(details: api.RemoteLocationDetails) -> None:
@@ -131,10 +146,3 @@ def _print_details(details: api.RemoteLocationDetails) -> None:
             f"so do not assign that name to a target.\n\n{details.how_to_test}\n"
             f"To do without the test: garant location change {details.location} --dismiss TARGET"
         )
-    _warn_of_ties(details)
-
-
-def _warn_of_ties(location: api.RemoteLocation) -> None:
-    if tied := ", ".join(location.tied_targets):
-        advice = "A tie leaves the state as it was. Use an odd number of locations that call regularly."
-        click.echo(f"warning: the votes on {tied} can tie. {advice}", err=True)

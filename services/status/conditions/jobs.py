@@ -23,6 +23,7 @@ from services.status.locations.location_view import LocationViews
 from services.status.maintenance.notice import find_unreviewed
 from services.status.settings import StatusSettings
 from services.status.targets.latest_results import LatestResults
+from services.status.unconfirmed.disagreements import find_disagreements
 from services.status.unconfirmed.watch import MonitorWatch
 from shared.conditions.collect import collect_conditions, drop_pending
 from shared.conditions.declarations import Finding
@@ -113,6 +114,7 @@ class ConditionRounds:
         found += await self._monitors.find_conditions()
         for name, lost_ms in (await find_unreviewed(self._engine, self._projection.state)).items():
             found.append(("maintenance_lost_notice", ConditionCase(subject=name, value=lost_ms / SECOND)))
+        found += await find_disagreements(self._engine, self._projection.state, self._results, self._clock())
         if self._heartbeat_problem:
             found.append(("heartbeat_failing", ConditionCase(detail=self._heartbeat_problem)))
         if self._settings.condition_alerts != "none" and await asyncio.to_thread(self._is_unheard):
