@@ -56,10 +56,10 @@ PROBE_RESULTS = Topic(
 )
 PROBE_TARGETS = Topic(
     "probe.targets",
-    "The targets and locations that staff have added. A record without a value removes what its key names.",
+    "Staff's targets, locations and reference hosts. A record without a value removes what its key names.",
     "target",
     Spread.ONE,
-    (events.TargetConfigured, events.LocationConfigured),
+    (events.TargetConfigured, events.LocationConfigured, events.ReferenceHostsConfigured),
 )
 LOCATION_KEY_PREFIX = "location/"
 """The prefix of a location's key on `probe.targets`. No target id can begin with it."""
@@ -265,6 +265,8 @@ def key_of(record: Any) -> bytes | None:
     """Returns an event's Kafka key, or None if it has none. Raises KeyError for an unknown type."""
     if isinstance(record, events.LocationConfigured):
         return f"{LOCATION_KEY_PREFIX}{record.location}".encode()
+    if isinstance(record, events.ReferenceHostsConfigured):
+        return b"agents/reference-hosts"
     if isinstance(record, events.MonitorReported):
         return f"{record.location}/{record.alert}".encode()
     key = TOPIC_OF[type(record)].key

@@ -25,7 +25,7 @@ from cli.commands.target_options import (
 from cli.commands.target_safeguards import confirm_removal, read_host_and_checks, warn_of_unmonitored
 from cli.outages.options import dry_run_option, yes_option
 from cli.terminal.options import author_option, json_option
-from cli.terminal.output import one_line, print_fields, print_json, print_rows, print_table
+from cli.terminal.output import is_interactive, one_line, print_fields, print_json, print_rows, print_table
 from garant.client import BILLING, STATUS, RequestRefused
 from garant.client.status.targets import (
     ADD_TARGET,
@@ -34,9 +34,11 @@ from garant.client.status.targets import (
     CORRECT_DOWNTIME,
     EXCLUDE_DOWNTIME,
     GET_PROBING,
+    GET_REFERENCE_HOSTS,
     GET_TARGET,
     GET_TRIAL,
     LIST_TARGETS,
+    SET_REFERENCE_HOSTS,
     WITHDRAW_EXCLUSION,
     ExclusionResponse,
     ResultResponse,
@@ -127,6 +129,11 @@ def show_target(target: str, as_json: bool) -> None:
     help="Succeed without adding or trying it if it already exists with the same settings. Other settings "
     "under the same name or id are still refused.",
 )
+@click.option(
+    "--reference-hosts",
+    metavar="HOSTS",
+    help='Like "a.example:53,b.example:443", or "none". Saved unless reference hosts are already chosen.',
+)
 @probing_options
 def add_target(
     name: str,
@@ -137,6 +144,7 @@ def add_target(
     not_public: bool,
     is_trial: bool,
     if_changed: bool = False,
+    reference_hosts: str | None = None,
     **settings: Any,
 ) -> None:
     """Add a target and start monitoring it.
@@ -162,17 +170,70 @@ def add_target(
         group = next((one.group for one in known.groups), None)
         defaults.append("page_group")
     body = {**probed, **settings, "page_group": group}
+    if reference_hosts is not None:
+        _answer_reference_hosts(reference_hosts)
     if if_changed and _report_unchanged(body, defaults):
         return
     if is_trial and not _answers_everywhere(probed):
         click.echo("Nothing is added: it does not answer everywhere.", err=True)
         raise SystemExit(1)
+    if host and STATUS.call(GET_REFERENCE_HOSTS).is_needed:
+        _ask_for_reference_hosts()
     try:
         _print_saved(STATUS.call(ADD_TARGET, body=body))
     except RequestRefused as refusal:
         # Unlike the list of targets, adding waits until the service has read an earlier run's event.
         if not (if_changed and refusal.status == 409 and _report_unchanged(body, defaults)):
             raise
+
+
+def _ask_for_reference_hosts() -> None:
+    """Asks for reference hosts at a terminal. Without one, only prints how to choose them."""
+    from shared.targets.reference_hosts import SUGGESTED_HOSTS
+
+    why = "Without reference hosts, an agent that loses its own connection reports your targets as down."
+    if not is_interactive():
+        click.echo(f"note: {why} Choose them with `garant target reference-hosts`.", err=True)
+        return
+    click.echo(f"{why}\nMay agents connect to {SUGGESTED_HOSTS} every two seconds?", err=True)
+    answer = click.prompt('Type "yes", other hosts, "none" or "later"', "later", err=True).strip()
+    if answer.lower() != "later":
+        _answer_reference_hosts({"y": SUGGESTED_HOSTS, "yes": SUGGESTED_HOSTS}.get(answer.lower(), answer))
+
+
+def _answer_reference_hosts(typed: str) -> None:
+    """Saves the first choice of reference hosts. If somebody has chosen others, keeps those and says so."""
+    try:
+        STATUS.call(SET_REFERENCE_HOSTS, body={"hosts": _read_reference_hosts(typed), "replaces": None})
+    except RequestRefused as refusal:
+        if refusal.status != 409:
+            raise
+        click.echo(f"warning: {refusal}. To change them, use `garant target reference-hosts`.", err=True)
+
+
+def _read_reference_hosts(typed: str) -> list[str]:
+    from shared.targets.reference_hosts import split_hosts
+
+    # An empty text, as from an unset variable, is passed on so that the service refuses it.
+    return [] if typed.lower() in ("no", "none") else split_hosts(typed) or [typed]
+
+
+@app.command("reference-hosts")
+@click.argument("hosts", nargs=-1)
+@json_option
+def set_reference_hosts(hosts: tuple[str, ...], as_json: bool) -> None:
+    """Show or replace the hosts with which agents test their own network.
+
+    HOSTS are servers that others run, each like dns.example:53. The word "none" removes them all.
+    """
+    if hosts:
+        STATUS.call(SET_REFERENCE_HOSTS, body={"hosts": _read_reference_hosts(" ".join(hosts))})
+    saved = STATUS.call(GET_REFERENCE_HOSTS)
+    if as_json:
+        print_json(saved)
+    else:
+        shown = "not chosen yet" if saved.hosts is None else saved.hosts or "none"
+        print_fields({"hosts": shown, "ignored": saved.ignored or None})
 
 
 def _report_unchanged(body: dict[str, Any], defaults: list[str]) -> bool:

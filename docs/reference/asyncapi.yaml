@@ -37,13 +37,15 @@ channels:
         bindingVersion: 0.5.0
   probe.targets:
     address: probe.targets
-    description: 'The targets and locations that staff have added. A record without a value removes what its key
+    description: 'Staff''s targets, locations and reference hosts. A record without a value removes what its key
       names. Key: target; one partition. Kept for ever.'
     messages:
       TargetConfigured:
         $ref: '#/components/messages/TargetConfigured'
       LocationConfigured:
         $ref: '#/components/messages/LocationConfigured'
+      ReferenceHostsConfigured:
+        $ref: '#/components/messages/ReferenceHostsConfigured'
     bindings:
       kafka:
         topic: probe.targets
@@ -1318,6 +1320,23 @@ components:
               - garant.LocationConfigured
       payload:
         $ref: '#/components/schemas/LocationConfigured'
+      bindings:
+        kafka:
+          key:
+            type: string
+            description: the record's target
+          bindingVersion: 0.5.0
+    ReferenceHostsConfigured:
+      name: ReferenceHostsConfigured
+      headers:
+        allOf:
+        - $ref: '#/components/schemas/CloudEvent'
+        - properties:
+            ce_type:
+              enum:
+              - garant.ReferenceHostsConfigured
+      payload:
+        $ref: '#/components/schemas/ReferenceHostsConfigured'
       bindings:
         kafka:
           key:
@@ -5555,6 +5574,43 @@ components:
       - used_minutes
       - quota_minutes
       - journal
+    ReferenceHost:
+      title: ReferenceHost
+      description: A host and TCP port to which agents connect in order to test their own network.
+      type: object
+      properties:
+        host:
+          type: string
+          maxLength: 253
+          minLength: 1
+        port:
+          type: integer
+          minimum: 1
+          maximum: 65535
+          format: int64
+      required:
+      - host
+      - port
+    ReferenceHostsConfigured:
+      title: ReferenceHostsConfigured
+      description: Staff have chosen the installation's reference hosts. An empty `hosts` means that they want none.
+      type: object
+      properties:
+        type:
+          const: ReferenceHostsConfigured
+          type: string
+        hosts:
+          type: array
+          items:
+            $ref: '#/components/schemas/ReferenceHost'
+          maxItems: 10
+        author:
+          type: string
+          maxLength: 1000
+      required:
+      - type
+      - hosts
+      - author
     RepeatedMisses:
       title: RepeatedMisses
       description: 'A condition on the credit for late responses: the credit is paid only if `missed` first-response

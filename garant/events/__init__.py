@@ -35,6 +35,9 @@ from garant.events.locations import (
     LocationConfigured as LocationConfigured,
     LocationEvent as LocationEvent,
     LocationHeard as LocationHeard,
+    MAX_REFERENCE_HOSTS as MAX_REFERENCE_HOSTS,
+    ReferenceHost as ReferenceHost,
+    ReferenceHostsConfigured as ReferenceHostsConfigured,
     MonitorReported as MonitorReported,
     ReportedChange as ReportedChange,
 )

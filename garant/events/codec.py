@@ -19,6 +19,7 @@ from garant.events import (
     LocationConfigured,
     LocationEvent,
     ProbeEvent,
+    ReferenceHostsConfigured,
     ReplayLine,
     Source,
     TargetConfigured,
@@ -98,7 +99,9 @@ _encoder = msgspec.json.Encoder(enc_hook=_encode_value)
 _event = msgspec.json.Decoder(Event, dec_hook=_decode_value)
 _probe_event = msgspec.json.Decoder(ProbeEvent, dec_hook=_decode_value)
 _target = msgspec.json.Decoder(TargetConfigured, dec_hook=_decode_value)
-_configuration = msgspec.json.Decoder(TargetConfigured | LocationConfigured, dec_hook=_decode_value)
+_configuration = msgspec.json.Decoder(
+    TargetConfigured | LocationConfigured | ReferenceHostsConfigured, dec_hook=_decode_value
+)
 _location_event = msgspec.json.Decoder(LocationEvent, dec_hook=_decode_value)
 _emitted_event = msgspec.json.Decoder(EmittedEvent, dec_hook=_decode_value)
 _credit = msgspec.json.Decoder(Credit, dec_hook=_decode_value)
@@ -138,7 +141,7 @@ def decode_target(data: bytes) -> TargetConfigured:
     return _decode_record(_target, data)  # type: ignore[no-any-return]
 
 
-def decode_configuration(data: bytes) -> TargetConfigured | LocationConfigured:
+def decode_configuration(data: bytes) -> TargetConfigured | LocationConfigured | ReferenceHostsConfigured:
     """Decodes any event of probe.targets. Raises Undecodable."""
     return _decode_record(_configuration, data)  # type: ignore[no-any-return]
 

@@ -1,5 +1,6 @@
 """Events about the probe locations that report over HTTPS, which are agents and third-party monitors. They
-hold each location's configuration and the reports that the receiver got from it."""
+hold each location's configuration and the reports that the receiver got from it. The reference hosts concern
+the agents of all locations."""
 
 from __future__ import annotations
 
@@ -12,6 +13,7 @@ from garant.time import Instant
 
 MAX_CHANGES = 50
 """The maximum number of state changes that `MonitorReported` holds for one alert."""
+MAX_REFERENCE_HOSTS = 10
 
 
 class LocationConfigured(Struct, frozen=True, omit_defaults=True, tag=True, tag_field="type"):
@@ -40,6 +42,20 @@ class LocationConfigured(Struct, frozen=True, omit_defaults=True, tag=True, tag_
     cleared: dict[Id, Instant] = {}
     dismissed: tuple[Id, ...] = ()
     repeats_every_s: Annotated[int, Meta(ge=1)] | None = None
+
+
+class ReferenceHost(Struct, frozen=True):
+    """A host and TCP port to which agents connect in order to test their own network."""
+
+    host: Annotated[str, Meta(min_length=1, max_length=253)]
+    port: Annotated[int, Meta(ge=1, le=65_535)]
+
+
+class ReferenceHostsConfigured(Struct, frozen=True, tag=True, tag_field="type"):
+    """Staff have chosen the installation's reference hosts. An empty `hosts` means that they want none."""
+
+    hosts: Annotated[tuple[ReferenceHost, ...], Meta(max_length=MAX_REFERENCE_HOSTS)]
+    author: Text
 
 
 class AgentCondition(Struct, frozen=True):

@@ -17,6 +17,7 @@ import time
 from collections import deque
 from collections.abc import Callable
 from functools import partial
+from pathlib import Path
 from typing import NamedTuple
 
 import structlog
@@ -28,10 +29,11 @@ from services.probe.checks.check_result import OUT_OF_TIME, CheckResult, SlotRes
 from services.probe.checks.tcp import Connect
 from services.probe.checks.web.config import Http
 from services.probe.configuration.agents_file import Configuration, Target
+from services.probe.configuration.configured_targets import keep, read_kept
 from services.probe.metrics import Metrics
 from services.probe.prometheus.reader import PrometheusReader
 from services.probe.results.check_notices import CheckNotices
-from services.probe.results.references import FailureReview, judge_round
+from services.probe.results.references import FailureReview, judge_round, update_reached
 from services.probe.schedule import MAX_SETBACK_MS, Schedule, SlotClock, max_delay_ms
 
 log = structlog.get_logger()
@@ -62,7 +64,8 @@ class Run(NamedTuple):
 
 
 class Agent:
-    """Probes the targets of one location, and hands the results to `publish`, in order."""
+    """Probes the targets of one location, and hands the results to `publish`, in order. The file
+    `reached_path` lists the reference hosts that have answered, for a restart while the network is down."""
 
     def __init__(
         self,
@@ -71,6 +74,7 @@ class Agent:
         publish: Callable[[SlotResults], None],
         metrics: Metrics,
         clock: SlotClock | None = None,
+        reached_path: Path | None = None,
     ) -> None:
         self.last_round_at = time.monotonic()
         """When the loop last began an iteration (monotonic seconds)."""
@@ -105,7 +109,7 @@ class Agent:
         self.expiring: dict[tuple[str, str], int | None] = {}
         """The expiry time (ms) of each certificate that ends within its check's `certificate_days`, by target
         and check. The value is None while an HTTPS check has not yet seen a certificate."""
-        self._network_gone = False
+        self._network_gone, self._reached_path = False, reached_path
         self._stopping = asyncio.Event()
         self._idle = asyncio.Event()
         self.configure(configuration)
@@ -115,7 +119,9 @@ class Agent:
         self.configuration = configuration
         self._reads_prometheus = configuration.prometheus_at(self.location) is not None
         # Results read from Prometheus do not depend on this agent's network, and need no socket per check.
-        self._review.active = bool(configuration.references.endpoints) and not self._reads_prometheus
+        references = [] if self._reads_prometheus else reference_probes(configuration)
+        self._references = {f"{probe.host} {probe.check}": (is_name, probe) for is_name, probe in references}
+        self._review.active = bool(references)
         self._concurrency = sys.maxsize if self._reads_prometheus else configuration.concurrency
         self._runner.resolver.allow = frozenset(configuration.allow)
         probes = probes_of(configuration, self.location)
@@ -401,18 +407,26 @@ class Agent:
         self._watch_stalls()
 
     async def _check_references(self) -> None:
+        reached = set(read_kept(self._reached_path, str) if self._reached_path else ())
+        missing = set[str]()
         while True:
-            started = time.monotonic()
-            references = [] if self._reads_prometheus else reference_probes(self.configuration)
-            results = await asyncio.gather(*(self._runner.check(probe) for _, probe in references))
-            answers = [(is_name, result) for (is_name, _), result in zip(references, results, strict=True)]
+            started, references = time.monotonic(), self._references
+            checks = (self._runner.check(probe) for _, probe in references.values())
+            results = dict(zip(references, await asyncio.gather(*checks), strict=True))
+            before, reached = reached, update_reached(reached, results)
+            answers = [(references[name][0], results[name]) for name in reached]
             current = judge_round(started, time.monotonic(), answers)
+            if missing != (missing := references.keys() - reached) and missing:
+                log.warning("references.never_reached", hosts=sorted(missing))
+            self._metrics.reference_problem.set(current.network_gone or bool(missing))
             if current.network_gone != self._network_gone:
                 self._network_gone = current.network_gone
                 log.warning("references.changed", network_gone=current.network_gone)
             self._metrics.network_gone.set(current.network_gone)
             self._review.round_ended(current)
             self._publish_if_idle()
+            if reached != before and self._reached_path:
+                await keep(self._reached_path, sorted(reached))
             spent_s = time.monotonic() - started
             await asyncio.sleep(max(0.05, self.configuration.references.interval_s - spent_s))
 

@@ -16,7 +16,7 @@ from services.probe.check_runner import probes_of
 from services.probe.checks.icmp import PingNotPermitted, open_socket
 from services.probe.configuration.agents_file import Configuration, load
 from services.probe.configuration.authorities import list_authorities
-from services.probe.configuration.configured_targets import merge_targets, read_target
+from services.probe.configuration.configured_targets import merge_references, merge_targets, read_target
 from services.probe.configuration.target_reader import TargetReader
 from services.probe.health import application
 from services.probe.process import AgentProcess, AgentRefused, listen, lock_home, require_location
@@ -75,7 +75,7 @@ class _KafkaAgent(AgentProcess):
         self._count_publisher = Publisher(kafka, location)
         self._requests = RequestFeed(home / "requests-counted-until", self._count_publisher.send_counts)
         self._declarations = Declarations()
-        self._reader = TargetReader(kafka, home / "targets.jsonl", self._configure, self._try_target)
+        self._reader = TargetReader(kafka, home, self._configure, self._try_target)
         super().__init__(file, path, location, home, self._publisher.send, "kafka")
         self._declare(file)  # the console's targets are declared once they have been read from Kafka
 
@@ -124,7 +124,9 @@ class _KafkaAgent(AgentProcess):
         return configuration
 
     def _merge_targets(self) -> Configuration:
-        return merge_targets(self._file, self._reader.targets.values())
+        self._publisher.has_own_references = self._file.references.is_own
+        file = merge_references(self._file, self._reader.references)
+        return merge_targets(file, self._reader.targets.values())
 
     def _configure(self) -> None:
         super()._configure()

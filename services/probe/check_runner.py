@@ -11,7 +11,7 @@ from typing import NamedTuple
 import structlog
 
 from services.probe.checks.addresses import Address, AddressRefused, Resolver, is_name, literal
-from services.probe.checks.check_result import OUT_OF_TIME, CheckResult, LookupFailed
+from services.probe.checks.check_result import ADDRESS_NOT_ALLOWED, OUT_OF_TIME, CheckResult, LookupFailed
 from services.probe.checks.icmp import Icmp
 from services.probe.checks.registry import CheckConfig, Probers
 from services.probe.checks.tcp import Tcp
@@ -19,6 +19,7 @@ from services.probe.configuration.agents_file import Configuration, Target
 from services.probe.configuration.prometheus import PrometheusLocation
 from services.probe.prometheus.queries import CheckQuery, query_of_check
 from services.probe.prometheus.reader import PrometheusReader
+from shared.targets.reference_hosts import normalize_host
 
 log = structlog.get_logger()
 
@@ -71,7 +72,7 @@ class CheckRunner:
             return error.result
         except AddressRefused as error:
             log.error("check.address_refused", target=probe.target, check=probe.check, reason=str(error))
-            return CheckResult("unknown", error="agent: address not allowed")
+            return CheckResult("unknown", error=ADDRESS_NOT_ALLOWED)
         left = max(0.001, deadline - loop.time())
         result = await self._probers.probe(probe.config, probe.host, probe.port, addresses, left)
         if result.error in OUT_OF_TIME and left < probe.timeout_s / 2 and is_name(probe.host):
@@ -147,10 +148,15 @@ def _prometheus_probe(target: Target, config: CheckConfig, source: PrometheusLoc
 
 
 def reference_probes(configuration: Configuration) -> list[tuple[bool, Probe]]:
-    """Returns the probes that test the agent's own network, as (whether the host is a DNS name, probe)."""
+    """Returns the probes that test the agent's own network, as (whether the host is a DNS name, probe). The
+    host of a target is left out, because it would fail together with that target and so hide its outage."""
     timeout_s = configuration.references.timeout_s
+    own = {normalize_host(check.locate(one.host)[0]) for one in configuration.targets for check in one.checks}
     probes = []
     for endpoint in configuration.references.endpoints:
+        if normalize_host(endpoint.host) in own:
+            log.warning("reference.ignored", host=endpoint.host, reason="it is the host of a target")
+            continue
         config = Icmp(kind="icmp") if endpoint.port is None else Tcp(kind="tcp", port=endpoint.port)
         probe = Probe("reference", config.check, endpoint.host, endpoint.port or 0, config, 0, timeout_s)
         probes.append((is_name(endpoint.host), probe))

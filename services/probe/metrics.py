@@ -60,6 +60,9 @@ class Metrics:
             "garant_probe_network_gone",
             "1 while most references do not answer, so that failures are unknown.",
         )
+        self.reference_problem = gauge(
+            "garant_probe_reference_problem", "1 while the network is gone or a reference has never answered."
+        )
         self.running = gauge("garant_probe_checks_running", "Checks in flight now.")
         self.spooled = gauge("garant_probe_spool_records", "Results waiting on disk or in memory.")
         self.dropped = counter("garant_probe_dropped_records", "Results dropped because a limit was reached.")

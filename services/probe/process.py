@@ -61,6 +61,7 @@ class AgentProcess(ABC):
             lambda results: self._outbox.put(encode_record(results)),
             self._metrics,
             self._clock,
+            home / "references-reached.jsonl",
         )
         for warning in file.warnings():
             log.warning("configuration.warning", warning=warning)
@@ -71,7 +72,7 @@ class AgentProcess(ABC):
 
     @abstractmethod
     def _merge_targets(self) -> Configuration:
-        """Returns the file's configuration, merged with the targets from the console."""
+        """Returns the file's configuration, merged with the targets and reference hosts from the console."""
 
     async def _run(
         self, app: Starlette, listening: socket.socket, stop: asyncio.Event, *work: Coroutine[Any, Any, None]

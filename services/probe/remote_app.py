@@ -11,11 +11,11 @@ from pathlib import Path
 import structlog
 
 from garant.client import RequestRefused
-from garant.events import AgentCondition
+from garant.events import AgentCondition, ReferenceHost, TargetConfigured
 from garant.time import Instant
 from services.probe.configuration.agents_file import Configuration, load
 from services.probe.configuration.authorities import list_authorities
-from services.probe.configuration.configured_targets import keep_targets, read_kept_targets
+from services.probe.configuration.configured_targets import keep, merge_references, read_kept
 from services.probe.health import application
 from services.probe.process import AgentProcess, AgentRefused, listen, lock_home, require_location
 from services.probe.remote.assigned_targets import read_assigned_target, read_trial
@@ -47,8 +47,9 @@ async def serve_remote(receiver: ReceiverClient, path: Path | None, allow: Seque
 class _RemoteAgent(AgentProcess):
     def __init__(self, receiver: ReceiverClient, path: Path | None, allow: Sequence[str], home: Path) -> None:
         self._receiver, self._location, self._path, self._allow = receiver, receiver.location, path, allow
-        self._kept = home / "targets.jsonl"
-        self._assigned = tuple(read_kept_targets(self._kept).values())
+        self._kept, self._kept_references = home / "targets.jsonl", home / "references.jsonl"
+        self._assigned = read_kept(self._kept, TargetConfigured)
+        self._references = read_kept(self._kept_references, ReferenceHost)
         super().__init__(self._load_file(), path, self._location, home, receiver.send, "receiver")
 
     async def run(self, listening: socket.socket, stop: asyncio.Event) -> None:
@@ -70,7 +71,8 @@ class _RemoteAgent(AgentProcess):
             advice = "give each the id that it has in the console, and assign it to this location there"
             log.warning("targets.not_assigned", targets=unused, what_to_do=advice)
         targets = (read_assigned_target(event, self._file) for event in self._assigned)
-        return self._file.model_copy(update={"targets": tuple(filter(None, targets))})
+        file = merge_references(self._file, self._references)
+        return file.model_copy(update={"targets": tuple(filter(None, targets))})
 
     async def _check_in(self, watch: ConditionWatch) -> None:
         """Polls the receiver for the targets to probe, and for one-off test probes (trials). If a call fails,
@@ -90,7 +92,11 @@ class _RemoteAgent(AgentProcess):
                 if answer.targets is not None and answer.targets != self._assigned:
                     self._assigned = answer.targets
                     self._configure()
-                    await keep_targets(self._kept, answer.targets)
+                    await keep(self._kept, answer.targets)
+                if answer.references is not None and answer.references != self._references:
+                    self._references = answer.references
+                    self._configure()
+                    await keep(self._kept_references, answer.references)
                 for trial in answer.trials:
                     self._start_trial(trial.target, read_trial(trial, self._assigned, self._file))
             is_first = False

@@ -68,6 +68,7 @@ from services.status.targets.exclusions import exclusion_routes
 from services.status.targets.in_use import check_unused
 from services.status.targets.latest_results import LatestResults
 from services.status.targets.measuring import measuring_routes
+from services.status.targets.reference_hosts import needs_reference_hosts
 from services.status.targets.routes import target_routes
 from services.status.targets.target_name import name_of_target
 from services.status.targets.target_view import TargetViews
@@ -203,6 +204,7 @@ async def _run(
 
     exclusions = exclusion_routes(projection, views, replica, events, clock)
     targets = target_routes(projection, views, results, events, clock, partial(check_unused, replica))
+    needs_references = partial(needs_reference_hosts, projection, results)
     more_routes = (
         only_when(consumer.check_caught_up, exclusions),
         only_when(consumer.check_caught_up, targets),
@@ -215,7 +217,7 @@ async def _run(
             partial(consumer.check_caught_up, TERMS_EVENTS),
             terms_routes(engine, projection, events, support, clock),
         ),
-        only_when(consumer.check_caught_up, measuring_routes(projection, views, clock)),
+        only_when(consumer.check_caught_up, measuring_routes(projection, views, clock, needs_references)),
         preview_routes(engine, projection, lambda: writer.site, clock),
         account_routes(replica, clock, signer, name_target, read_spans),
         unconfirmed_routes(consumer, replica, monitors, clock),

@@ -96,6 +96,7 @@ _CAUSES = {
     "location.changed": ["PATCH /locations/{}"],
     "location.token_replaced": ["POST /locations/{}/token"],
     "location.removed": ["DELETE /locations/{}"],
+    "location.references_set": ["PUT /reference-hosts"],
     "signing.replaced": ["POST /signing-keys/replace"],
     "signing.restored": ["POST /signing-keys/restore"],
     "terms.kept": ["PUT /setup/skipped/terms"],

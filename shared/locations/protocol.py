@@ -8,7 +8,7 @@ from typing import Annotated
 
 from msgspec import Meta, Struct
 
-from garant.events import AgentCondition, CheckOutcome, TargetConfigured
+from garant.events import AgentCondition, CheckOutcome, ReferenceHost, TargetConfigured
 from garant.time import Instant
 
 PATH_PREFIX = "/receiver"
@@ -51,6 +51,8 @@ class Assignment(Struct, frozen=True):
     version: int
     targets: tuple[TargetConfigured, ...] | None = None
     trials: tuple[TargetConfigured, ...] = ()
+    references: tuple[ReferenceHost, ...] | None = None
+    """The reference hosts, whatever the version. If this is None, the agent keeps those that it has."""
 
 
 class SentSlot(Struct, frozen=True):

@@ -69,7 +69,6 @@ def test_a_check_of_what_is_up_succeeds_with_a_table(home: Path) -> None:
         result = run("target check --config", configuration(home, port))
     assert result.exit_code == 0
     assert f"app tcp:{port} up" in " ".join(result.stdout.split())
-    assert "references.endpoints: none" in result.stderr
 
 
 def test_a_check_of_what_is_down_ends_with_1(home: Path) -> None:

@@ -25,7 +25,11 @@ from shared.topics import TOPICS, Spread
 ROOT = Path(__file__).resolve().parents[2]
 REFERENCE = ROOT / "docs" / "reference"
 PAGES = sorted([*ROOT.glob("*.md"), *(ROOT / "docs").rglob("*.md")])
-LOCATION_RECORDS = (events.LocationConfigured, *get_args(events.LocationEvent))
+LOCATION_RECORDS = (
+    events.LocationConfigured,
+    events.ReferenceHostsConfigured,
+    *get_args(events.LocationEvent),
+)
 RECORDS = (*get_args(events.Event), *get_args(events.EmittedEvent), *LOCATION_RECORDS)
 
 
@@ -50,7 +54,7 @@ def test_each_event_is_documented_with_its_fields_in_their_order(record: type[An
 @pytest.mark.parametrize("record", LOCATION_RECORDS, ids=lambda record: record.__name__)
 def test_the_examples_about_locations_are_what_garant_publishes(record: type[Any]) -> None:
     example = re.findall(r"```json\n(.*)\n", section(REFERENCE / "events.md", record.__name__))[0].encode()
-    decode = decode_configuration if record is events.LocationConfigured else decode_location_event
+    decode = decode_location_event if record in get_args(events.LocationEvent) else decode_configuration
     assert encode(decode(example)) == example
 
 

@@ -124,6 +124,8 @@ def test_a_vendor_follows_today_and_nothing_of_the_demonstration_appears(
         sell(2, "shpo")
         details = {"name": "Muster AG", "postal_code": "3011", "town": "Bern", "email": "a@muster.example"}
         BILLING.put("/customers/A-1", details)
+        assert steps(page) == ["seller", "references", *ACCESS_STEPS]
+        garant("target", "reference-hosts", "none")
         assert steps(page) == ["seller", *ACCESS_STEPS]
         assert "2 invoices are blocked No seller details yet" in today(page)
         assert "1 subscription is not monitored Target shpo doesn’t exist" in today(page)

@@ -171,7 +171,7 @@ def test_a_vendor_moves_in_and_nothing_follows_that_a_preview_did_not_show(
 
         follow(10)
         eventually(lambda: "not monitored" not in console.get("/today").text)
-        assert steps_left() == ["sign_in", "portal"]
+        assert steps_left() == ["references", "sign_in", "portal"]  # only a terminal asks for them
         assert {one["credit"]: one["granted"] for one in BILLING.get_all("/credits")} == shown_credits
         issued = BILLING.get_all("/invoices")
         assert {(one["subscription"], one["term_start"], one["total"]) for one in issued} == shown_invoices

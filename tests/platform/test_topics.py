@@ -76,6 +76,7 @@ def test_only_results_are_ever_deleted_and_only_states_compacted() -> None:
         (events.TargetsObserved(("app", "db"), Instant(0)), topics.UPTIME_CHANGES, None),
         (events.ProbeResults("zurich", Instant(0), ()), topics.PROBE_RESULTS, None),
         (events.LocationConfigured("bern", "0", Instant(0), "anna"), topics.PROBE_TARGETS, b"location/bern"),
+        (events.ReferenceHostsConfigured((), "anna"), topics.PROBE_TARGETS, b"agents/reference-hosts"),
         (events.LocationHeard("bern"), topics.PROBE_LOCATIONS, b"bern"),
         (events.MonitorReported("kuma", "7", "Shop", ()), topics.PROBE_LOCATIONS, b"kuma/7"),
         (started(), topics.SUBSCRIPTION_EVENTS, b"A-1"),
@@ -90,7 +91,8 @@ def test_the_key_of_a_record(record: object, topic: Topic, key: bytes | None) ->
 
 def test_every_key_is_a_field_of_its_records_unless_they_are_about_several_targets() -> None:
     for topic in TOPICS:
-        for record in set(topic.records) - {events.LocationConfigured}:  # its key has a prefix
+        # The keys of these two have a prefix.
+        for record in set(topic.records) - {events.LocationConfigured, events.ReferenceHostsConfigured}:
             has_key = topic.key is not None and record not in HOLD_MANY_TARGETS
             assert (topic.key in record.__struct_fields__) is has_key, (topic.name, record)
 

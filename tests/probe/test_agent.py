@@ -74,9 +74,11 @@ def with_timeout(wanted: Configuration, timeout_s: float = WITHIN_S) -> Configur
 
 
 @asynccontextmanager
-async def running(wanted: Configuration) -> AsyncIterator[tuple[Agent, Published]]:
+async def running(
+    wanted: Configuration, reached: Path | None = None
+) -> AsyncIterator[tuple[Agent, Published]]:
     published = Published()
-    agent = Agent(wanted, "geneva", published.add, published.metrics)
+    agent = Agent(wanted, "geneva", published.add, published.metrics, reached_path=reached)
     task = asyncio.create_task(agent.run())
     yield agent, published
     agent.stop()
@@ -199,16 +201,27 @@ async def test_a_stall_of_the_loop_is_noticed_and_makes_no_target_down() -> None
     )
 
 
-async def test_a_failure_elsewhere_is_unknown_while_the_references_are_silent(name_server) -> None:
-    with bound() as reference:
-        endpoint = {"kind": "tcp", "host": "127.0.0.1", "port": reference.getsockname()[1]}
-        references = {"endpoints": [endpoint], "interval_s": 0.2}
-        wanted = configuration(80, references=references, target={"host": "nowhere.invalid"})
-        async with running(with_timeout(wanted)) as (_, published):
+async def test_a_silent_reference_excuses_a_failure_only_if_it_has_answered_before(name_server, tmp_path):
+    kept = tmp_path / "reached"
+
+    async def first_failure() -> tuple[str, str | None, float, float]:
+        """Restarts the agent, and returns its first result and its two gauges about references."""
+        async with running(wanted, kept) as (_, published):
             first = await until(
                 lambda: next((one for one in published.results if one.error != "agent: stalled"), None)
             )
-    assert (first.outcome, first.error) == ("unknown", "agent: no network")
+        gauges = (published.metric(f"garant_probe_{one}") for one in ("network_gone", "reference_problem"))
+        return first.outcome, first.error, *gauges
+
+    with bound() as reference:
+        endpoint = {"kind": "tcp", "host": "127.0.0.1", "port": reference.getsockname()[1]}
+        references = {"endpoints": [endpoint], "interval_s": 0.2}
+        wanted = with_timeout(configuration(80, references=references, target={"host": "nowhere.invalid"}))
+        assert await first_failure() == ("down", "dns: no such name", 0, 1)
+        reference.listen()
+        async with running(wanted, kept):
+            await until(kept.exists)
+    assert await first_failure() == ("unknown", "agent: no network", 1, 1)
 
 
 async def test_a_new_configuration_is_used_from_the_next_slot_on() -> None:

@@ -210,12 +210,12 @@ def test_as_many_checks_and_locations_as_a_target_can_have_are_allowed_and_one_m
     )
 
 
-def test_an_even_number_of_locations_and_no_references_cause_warnings() -> None:
+def test_an_even_number_of_locations_causes_a_warning_but_no_references_do_not() -> None:
     text = GOOD.replace("geneva, ", "").replace("    - {kind: tcp, host: 9.9.9.9, port: 53}\n", "")
     text = text.replace("  endpoints:\n    - {kind: icmp, host: dns.example}\n", "  interval_s: 1\n")
     warnings = parse(text, "agent.yaml").warnings()
     assert "even number" in warnings[0]
-    assert "references.endpoints" in warnings[1]
+    assert len(warnings) == 1
 
 
 @pytest.mark.parametrize("text", ["", "- a", "3", "a: !!python/object:os.system x", "&a [*a]"])

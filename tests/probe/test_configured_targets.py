@@ -10,7 +10,15 @@ import pytest
 from structlog.testing import capture_logs
 
 from cli.local.ports import free_port
-from garant.events import Check, CheckOutcome, ProbeResults, TargetConfigured, TargetDeclared
+from garant.events import (
+    Check,
+    CheckOutcome,
+    ProbeResults,
+    ReferenceHost,
+    ReferenceHostsConfigured,
+    TargetConfigured,
+    TargetDeclared,
+)
 from garant.events.codec import Undecodable, decode_probe_event, decode_target, encode
 from services.probe.check_runner import check_once
 from services.probe.configuration.agents_file import Configuration, parse
@@ -23,7 +31,7 @@ from shared.settings import KafkaSettings
 from shared.topics import PROBE_RESULTS, PROBE_TARGETS
 from tests.librdkafka import produce
 from tests.probe.test_publishing import agent, count, port, wait_for
-from tests.waiting import WITHIN_S
+from tests.waiting import WITHIN_S, until
 
 __all__ = ["port"]
 GOLDEN = (
@@ -139,9 +147,23 @@ async def test_an_agent_reads_the_committed_targets_of_another_producer(topics, 
     produce(topics, PROBE_TARGETS, [configured("kept", 443)], "zstd", "commit")
     produce(topics, PROBE_TARGETS, [configured("taken-back", 443)], "lz4", "abort")
     is_read = asyncio.Event()
-    reader = TargetReader(topics, tmp_path / "targets.jsonl", is_read.set, lambda _: None)
+    reader = TargetReader(topics, tmp_path, is_read.set, lambda _: None)
     reading = asyncio.create_task(reader.run())
     await asyncio.wait_for(is_read.wait(), WITHIN_S)
     reading.cancel()
     await asyncio.wait({reading})
     assert list(reader.targets) == ["kept"]
+
+
+async def test_an_agent_keeps_the_last_reference_hosts_beside_its_targets(topics, tmp_path):
+    first, last = (
+        ReferenceHostsConfigured((ReferenceHost(one, 53),), "anna") for one in ("a.test", "b.test")
+    )
+    await publish_events(topics, [first, configured("app", 443), last], "/test")
+    reader = TargetReader(topics, tmp_path, lambda: None, lambda _: None)
+    reading = asyncio.create_task(reader.run())
+    await until((tmp_path / "targets.jsonl").exists)
+    reading.cancel()
+    await asyncio.wait({reading})
+    restarted = TargetReader(topics, tmp_path, lambda: None, lambda _: None)
+    assert (restarted.references, list(restarted.targets)) == (last.hosts, ["app"])

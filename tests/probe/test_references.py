@@ -6,8 +6,12 @@ from typing import Any
 
 import pytest
 
-from services.probe.checks.check_result import CheckResult
-from services.probe.results.references import FailureReview, Round, judge_round
+from garant.events import ReferenceHost
+from services.probe.check_runner import reference_probes
+from services.probe.checks.check_result import ADDRESS_NOT_ALLOWED, CheckResult
+from services.probe.configuration.agents_file import parse
+from services.probe.configuration.configured_targets import merge_references
+from services.probe.results.references import FailureReview, Round, judge_round, update_reached
 
 UP, DOWN = CheckResult("up", 10), CheckResult("down", error="timeout")
 NO_ANSWER = CheckResult("down", error="dns: no answer")
@@ -38,6 +42,29 @@ def test_more_than_half_of_the_references_must_be_silent() -> None:
     assert not gone(DOWN, UP)
     assert not gone(DOWN, UP, UP)
     assert not gone()
+
+
+def test_only_a_reference_that_has_answered_and_may_be_probed_has_a_say() -> None:
+    refused = CheckResult("unknown", error=ADDRESS_NOT_ALLOWED)
+    results = {"new": UP, "mistyped": DOWN, "silent": DOWN, "forbidden": refused}
+    assert update_reached({"silent", "forbidden", "removed"}, results) == {"new", "silent"}
+
+
+@pytest.mark.parametrize(
+    ("file", "used"),
+    [
+        ("", ["a.example", "b.example"]),
+        ("references: {interval_s: 5}", ["a.example", "b.example"]),
+        ("references: {endpoints: [{kind: icmp, host: own.example}]}", ["own.example"]),
+        ("references: {endpoints: []}", []),
+        ("targets: [{target: t, name: T, host: A.example., checks: [{kind: icmp}]}]", ["b.example"]),
+        ("targets: [{target: t, name: T, host: t, checks: [{kind: http, host: b.example}]}]", ["a.example"]),
+    ],
+)
+def test_the_file_wins_over_the_console_and_a_target_is_no_reference(file: str, used: list[str]) -> None:
+    console = [ReferenceHost("a.example", 53), ReferenceHost("b.example", 53)]
+    merged = merge_references(parse(f"locations: [geneva]\n{file}", "f"), console)
+    assert [probe.host for _, probe in reference_probes(merged)] == used
 
 
 def test_lookups_are_gone_when_no_named_reference_can_be_looked_up() -> None:

@@ -16,12 +16,12 @@ from structlog.testing import capture_logs
 from cli.local.ports import free_port
 from garant.client import RequestRefused
 from garant.errors import OperatorError
-from garant.events import Check, CheckOptions, CheckOutcome, TargetConfigured
+from garant.events import Check, CheckOptions, CheckOutcome, ReferenceHost, TargetConfigured
 from garant.time import Instant
 from services.probe import remote_app
 from services.probe.checks.check_result import SlotResults
 from services.probe.configuration.agents_file import parse
-from services.probe.configuration.configured_targets import keep_targets
+from services.probe.configuration.configured_targets import keep
 from services.probe.process import AgentRefused
 from services.probe.remote.assigned_targets import read_assigned_target, read_trial
 from services.probe.remote.client import ReceiverClient
@@ -249,7 +249,7 @@ async def test_an_agent_that_may_not_ping_starts_and_reports_its_conditions(rece
     monkeypatch.setattr(watch.__init__, "__defaults__", (lambda: minutes[0] * 60_000,))
     receiver.assignment = Assignment(1, (assigned("shop", "icmp"),))
     (tmp_path / "probe/basel").mkdir(parents=True)
-    await keep_targets(tmp_path / "probe/basel/targets.jsonl", receiver.assignment.targets)
+    await keep(tmp_path / "probe/basel/targets.jsonl", receiver.assignment.targets)
 
     def list_unknown() -> list[str]:
         sent = [case for one in receiver.check_ins for case in one["conditions"]]
@@ -262,3 +262,24 @@ async def test_an_agent_that_may_not_ping_starts_and_reports_its_conditions(rece
         await until(list_unknown)
     assert {one["outcome"] for one in receiver.list_results("shop")} == {"unknown"}
     assert set(list_unknown()) == {"shop"}
+
+
+async def test_reference_hosts_arrive_while_the_agent_runs_and_outlast_a_restart(receiver, tmp_path):
+    calls, kept = [], tmp_path / "probe/basel/references.jsonl"
+
+    def answer(_, writer):
+        calls.append(1)
+        writer.close()
+
+    async with await asyncio.start_server(answer, "127.0.0.1", 0) as server:
+        hosts = (ReferenceHost(*server.sockets[0].getsockname()),)
+        async with running(receiver.url) as until:
+            await until(lambda: receiver.check_ins)
+            receiver.assignment = Assignment(1, references=hosts)
+            await until(lambda: calls and kept.exists())
+            receiver.assignment, seen = Assignment(1), len(receiver.check_ins)  # a receiver of 0.6.0
+            await until(lambda: len(receiver.check_ins) > seen + 1)
+        receiver.refusal = (502, b"")
+        calls.clear()
+        async with running(receiver.url) as until:
+            await until(lambda: len(calls) > 1)

@@ -64,6 +64,7 @@ def test_an_instance_that_has_read_nothing_says_so_and_stays_out_of_service(topi
         ("GET", "/targets", None),
         ("GET", "/targets/api-target", None),
         ("GET", "/probing", None),
+        ("GET", "/reference-hosts", None),
         ("GET", "/terms", None),
         ("GET", "/maintenance", None),
         ("POST", "/terms", terms()),

@@ -7,9 +7,3 @@ locations: [local]
 
 # Public addresses may always be probed. `private` adds your own network, `loopback` this machine.
 allow: [private]
-
-# Without references an agent that loses its own connection reports your targets as down, which earns credits.
-# Name three hosts outside your network that always answer.
-# references:
-#   endpoints:
-#     - {kind: tcp, host: www.example.com, port: 443}

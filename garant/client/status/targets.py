@@ -206,6 +206,12 @@ class ProbingResponse(Answer):
     targets_by_location: dict[str, int]
 
 
+class ReferenceHostsResponse(Answer):
+    hosts: list[str] | None = Field(description="Each as HOST:PORT. Null until somebody has chosen")
+    ignored: list[str] = Field(description="The hosts that have become targets, and are no longer used")
+    is_needed: bool = Field(description="Nobody has chosen, and no agent is known to have its own hosts")
+
+
 class MeasuringProblems(Answer):
     """Shows which targets are not being measured. A target is measured if it is in `reported` and not in
     `problems`."""
@@ -223,6 +229,7 @@ class MeasuringProblems(Answer):
         description="The earliest time for which any target has a history. Null if any history was "
         "imported, or if there are no targets",
     )
+    needs_reference_hosts: bool = False
 
 
 LIST_TARGETS = Endpoint("GET", "/targets", list[TargetResponse])
@@ -237,6 +244,8 @@ WITHDRAW_EXCLUSION = Endpoint(
 )
 IMPORT_CORRECTIONS = Endpoint("POST", "/imported-corrections", NoneType)
 GET_PROBING = Endpoint("GET", "/probing", ProbingResponse)
+GET_REFERENCE_HOSTS = Endpoint("GET", "/reference-hosts", ReferenceHostsResponse)
+SET_REFERENCE_HOSTS = Endpoint("PUT", "/reference-hosts", ReferenceHostsResponse)
 GET_MEASURING = Endpoint("GET", "/measuring", dict[str, Measuring])
 GET_REMOVED_TARGETS = Endpoint("GET", "/removed-targets", dict[str, str])
 GET_MEASURING_PROBLEMS = Endpoint("GET", "/measuring-problems", MeasuringProblems)

@@ -71,6 +71,7 @@ _AGENT_FAULTS = {
 TIMEOUT = CheckResult("down", error="timeout")
 NO_SUCH_NAME, NO_DNS_ANSWER = "dns: no such name", "dns: no answer"
 DNS_UNAVAILABLE = "agent: dns unavailable"
+ADDRESS_NOT_ALLOWED = "agent: address not allowed"
 OUT_OF_TIME = (TIMEOUT.error, NO_DNS_ANSWER, "body stalled")
 """The errors that mean a timeout. They count against the target only if it had enough time to answer."""
 

@@ -119,6 +119,11 @@ class References(StrictModel):
     interval_s: Annotated[float, between(0.2, 30)] = 2.0
     timeout_s: Annotated[float, between(0.1, 10)] = 1.0
 
+    @property
+    def is_own(self) -> bool:
+        """Whether the file has `endpoints`. They then replace the console's, even if the list is empty."""
+        return "endpoints" in self.model_fields_set
+
 
 class SpoolLimits(StrictModel):
     """The limits for undelivered results on disk. Beyond either limit, the oldest are dropped."""
@@ -203,11 +208,6 @@ class Configuration(StrictModel):
             warnings.append(
                 f"{', '.join(counting)} count requests: counts of one target replace each other instead of "
                 "adding up; count each target at one location"
-            )
-        if not self.references.endpoints and len(self.prometheus) < len(self.locations):
-            warnings.append(
-                "references.endpoints: none, so a failure is `down` even when this agent's own network "
-                "is gone; add at least one external endpoint, preferably three"
             )
         return warnings
 

@@ -1,5 +1,5 @@
-"""The targets that staff have configured in the console. They are saved on disk, so that an agent can probe
-them even if it starts while the server is unreachable."""
+"""The targets and reference hosts that staff have configured in the console. They are saved on disk, so that
+an agent can probe them even if it starts while the server is unreachable."""
 
 from __future__ import annotations
 
@@ -10,10 +10,10 @@ from pathlib import Path
 import msgspec
 import structlog
 
-from garant.events import Check, CheckOptions, TargetConfigured
-from garant.events.codec import Undecodable, decode_target, encode
+from garant.events import Check, CheckOptions, ReferenceHost, TargetConfigured
+from garant.events.codec import Undecodable, decode_as, encode
 from services.probe.checks.web.config import Http
-from services.probe.configuration.agents_file import Configuration, Target
+from services.probe.configuration.agents_file import Configuration, Endpoint, Target
 from shared.locations.monitors import MONITOR_CHECK
 from shared.security.private_files import write_atomically
 from shared.targets.checks import TRIAL_PREFIX, parse_check
@@ -45,6 +45,15 @@ def merge_targets(configuration: Configuration, configured: Iterable[TargetConfi
         if added
         else configuration
     )
+
+
+def merge_references(configuration: Configuration, hosts: Iterable[ReferenceHost]) -> Configuration:
+    """Returns `configuration` with the console's reference `hosts`, unless the file has its own."""
+    if configuration.references.is_own:
+        return configuration
+    endpoints = tuple(Endpoint.model_construct(kind="tcp", host=one.host, port=one.port) for one in hosts)
+    references = configuration.references.model_copy(update={"endpoints": endpoints})
+    return configuration.model_copy(update={"references": references})
 
 
 def read_target(event: TargetConfigured) -> Target | None:
@@ -85,20 +94,20 @@ def _read_check(check: Check, options: CheckOptions | None) -> Http | dict[str, 
     return http
 
 
-def read_kept_targets(path: Path) -> dict[str, TargetConfigured]:
-    """The targets that `keep_targets` wrote, by id; none if the file is missing or damaged."""
+def read_kept[T](path: Path, kind: type[T]) -> tuple[T, ...]:
+    """Returns the items that `keep` wrote, or none if the file is missing or damaged."""
     try:
-        return {event.target: event for event in map(decode_target, path.read_bytes().splitlines())}
+        return tuple(decode_as(kind, line) for line in path.read_bytes().splitlines())
     except FileNotFoundError:
         pass
     except (OSError, Undecodable) as error:
         log.warning("targets.unreadable", file=path.name, reason=str(error), next="fetches them again")
-    return {}
+    return ()
 
 
-async def keep_targets(path: Path, targets: Iterable[TargetConfigured]) -> None:
-    """Writes the targets to `path` for the next start. A failure is only logged."""
+async def keep(path: Path, items: Iterable[object]) -> None:
+    """Writes the items to `path` for the next start, one on each line. A failure is only logged."""
     try:
-        await asyncio.to_thread(write_atomically, path, b"".join(encode(one) + b"\n" for one in targets))
+        await asyncio.to_thread(write_atomically, path, b"".join(encode(one) + b"\n" for one in items))
     except OSError as error:
-        log.error("targets.not_kept", reason=error.strerror)
+        log.error("targets.not_kept", file=path.name, reason=error.strerror)

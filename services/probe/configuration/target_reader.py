@@ -1,4 +1,4 @@
-"""Follows the console's targets on `probe.targets`."""
+"""Follows the console's targets and reference hosts on `probe.targets`."""
 
 from __future__ import annotations
 
@@ -9,9 +9,9 @@ from pathlib import Path
 import structlog
 from msgspec.structs import replace
 
-from garant.events import TargetConfigured
+from garant.events import ReferenceHost, ReferenceHostsConfigured, TargetConfigured
 from garant.events.codec import Undecodable, decode_configuration
-from services.probe.configuration.configured_targets import keep_targets, read_kept_targets
+from services.probe.configuration.configured_targets import keep, read_kept
 from shared.kafka.reconnect import Reconnector
 from shared.kafka.whole_topic import follow_whole_topic
 from shared.settings import KafkaSettings
@@ -24,18 +24,22 @@ _RETRY_S = 2.0
 
 
 class TargetReader:
-    """Keeps `targets`, the console's targets by id, up to date. It starts with those saved by the last run.
-    Calls `on_change` after the first read and on each change. Calls `on_trial` for each target to be tested
-    at once: a requested trial, or a target that was added or changed."""
+    """Keeps `targets`, the console's targets by id, and its `references` up to date. It starts with those
+    that the last run saved in `home`. Calls `on_change` after the first read and on each change. Calls
+    `on_trial` for each target to be tested at once: a requested trial, or a new or changed target."""
 
     def __init__(
         self,
         kafka: KafkaSettings,
-        path: Path,
+        home: Path,
         on_change: Callable[[], None],
         on_trial: Callable[[TargetConfigured], None],
     ) -> None:
-        self._kafka, self._path = kafka, path
+        self._kafka, self._path, self._references_path = (
+            kafka,
+            home / "targets.jsonl",
+            home / "references.jsonl",
+        )
         self._on_change, self._on_trial = on_change, on_trial
         self._reconnector = Reconnector(
             kafka,
@@ -43,7 +47,8 @@ class TargetReader:
             lambda why: log.warning("targets.kafka_away", reason=why, targets="stay as they are"),
         )
         self.is_read = False
-        self.targets = read_kept_targets(path)
+        self.targets = {one.target: one for one in read_kept(self._path, TargetConfigured)}
+        self.references = self._read_references = read_kept(self._references_path, ReferenceHost)
 
     async def run(self) -> None:
         """Follows `probe.targets` until cancelled. While Kafka is unreachable, the targets are kept."""
@@ -51,17 +56,18 @@ class TargetReader:
 
     async def _follow(self) -> None:
         known: dict[str, TargetConfigured] = {}
-        is_news = False
+        is_news, self._read_references = False, ()
         async with aclosing(follow_whole_topic(self._kafka, PROBE_TARGETS, "garant-probe")) as batches:
             async for records in batches:
                 self._reconnector.recovered()
                 for record in records:
                     self._apply(known, record.key or b"", record.value or b"", is_trial_due=is_news)
                 is_news = True
-                if known != self.targets or not self.is_read:
-                    self.is_read, self.targets = True, dict(known)
+                if (known, self._read_references) != (self.targets, self.references) or not self.is_read:
+                    self.is_read, self.targets, self.references = True, dict(known), self._read_references
                     self._on_change()
-                    await keep_targets(self._path, known.values())
+                    await keep(self._references_path, self.references)
+                    await keep(self._path, known.values())
 
     def _apply(
         self, known: dict[str, TargetConfigured], key: bytes, value: bytes, *, is_trial_due: bool
@@ -74,6 +80,8 @@ class TargetReader:
         except Undecodable as error:
             log.error("target.undecodable", reason=str(error))
             return
+        if isinstance(event, ReferenceHostsConfigured):
+            self._read_references = event.hosts
         if not isinstance(event, TargetConfigured):
             return
         if not event.trial:

@@ -8,11 +8,19 @@ from collections.abc import Iterable, Mapping
 import structlog
 from msgspec.structs import replace
 
-from garant.events import CheckOutcome, LocationConfigured, TargetConfigured, TargetDeclared
+from garant.events import (
+    CheckOutcome,
+    LocationConfigured,
+    ReferenceHost,
+    ReferenceHostsConfigured,
+    TargetConfigured,
+    TargetDeclared,
+)
 from garant.events.codec import Undecodable, decode_configuration
 from garant.time import MINUTE, SECOND, Instant
 from shared.locations.protocol import Assignment, SentSlot, digest_token, location_of_token
 from shared.targets.checks import TRIAL_PREFIX
+from shared.targets.reference_hosts import find_own_hosts
 from shared.topics import LOCATION_KEY_PREFIX
 
 log = structlog.get_logger()
@@ -43,6 +51,9 @@ class Assignments:
         self.undeclared: dict[str, TargetConfigured] = {}
         """The targets for which the receiver must still publish a `TargetDeclared`. Agents may not do that:
         an agent could declare itself a target's only location, and so decide the target's state alone."""
+        self._references: tuple[ReferenceHost, ...] = ()
+        self._usable_references: tuple[ReferenceHost, ...] | None = None
+        """The reference hosts that are no location's target. None if that has to be worked out again."""
 
     def apply(self, offset: int, time_ms: int, key: bytes, value: bytes) -> None:
         """Applies the next record of `probe.targets`."""
@@ -51,8 +62,10 @@ class Assignments:
         except Undecodable as error:
             log.error("target.undecodable", reason=str(error))
             return
-        name = key.decode(errors="replace")
-        if isinstance(event, LocationConfigured):
+        name, self._usable_references = key.decode(errors="replace"), None
+        if isinstance(event, ReferenceHostsConfigured):
+            self._references = event.hosts
+        elif isinstance(event, LocationConfigured):
             if event.location not in self.locations:
                 self.undeclared |= self._assigned[event.location]
             self.locations[event.location] = event
@@ -99,16 +112,19 @@ class Assignments:
 
     def answer_check_in(self, location: str, known_version: int | None, now: int) -> Assignment:
         """Returns the targets and trials (test probes) for the agent at `location`, without saying who added
-        a target or who else probes it. If `known_version` is current, returns only the version."""
-        version = self._versions.get(location, 0)
+        a target or who else probes it. If `known_version` is current, leaves both out."""
+        if self._usable_references is None:
+            own = find_own_hosts(self._references, self._targets.values())
+            self._usable_references = tuple(one for one in self._references if one not in own)
+        version, references = self._versions.get(location, 0), self._usable_references
         if version == known_version:
-            return Assignment(version)
+            return Assignment(version, references=references)
 
         def cut(events: Iterable[TargetConfigured]) -> tuple[TargetConfigured, ...]:
             return tuple(replace(one, author="", page_group=None, locations=(location,)) for one in events)
 
         trials = self._list_trials(location, version if known_version is None else known_version, now)
-        return Assignment(version, cut(self._assigned[location].values()), cut(trials))
+        return Assignment(version, cut(self._assigned[location].values()), cut(trials), references)
 
     def _list_trials(self, location: str, from_offset: int, now: int) -> list[TargetConfigured]:
         return [

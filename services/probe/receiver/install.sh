@@ -73,14 +73,6 @@ cat >"$work/probes.yaml" <<'END'
 
 # Private addresses, such as 10.0.0.5, and this machine's own are probed only with: allow: [private, loopback]
 allow: []
-
-# Name three hosts that this machine can always reach. While most of them are silent, the agent knows that its
-# own network is gone, and does not report targets as down.
-# references:
-#   endpoints:
-#     - {kind: tcp, host: 9.9.9.9, port: 53}
-#     - {kind: tcp, host: 1.1.1.1, port: 53}
-#     - {kind: tcp, host: dns.quad9.net, port: 53}
 END
 [ -e "$etc/probes.yaml" ] || $sudo install -m 644 "$work/probes.yaml" "$etc"
 $sudo rm -rf "$program/next"
@@ -89,7 +81,7 @@ $sudo chown -Rh "$($sudo id -u):$($sudo id -g)" "$program/next"
 [ $service = no ] || $sudo systemctl stop garant-agent 2>/dev/null || true
 $sudo rm -rf "$program/venv"
 $sudo mv "$program/next" "$program/venv"
-advice="To probe private addresses, set \`allow\` in $etc/probes.yaml. Name reference hosts there, too."
+advice="To probe private addresses, set \`allow\` in $etc/probes.yaml."
 
 if [ $service = no ]; then
   rm -rf "$work"

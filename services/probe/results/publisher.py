@@ -29,6 +29,7 @@ from shared.kafka.publish import service_broker
 from shared.kafka.security import check_connection
 from shared.runtime.failpoints import failpoint
 from shared.settings import KafkaSettings
+from shared.targets.reference_hosts import OWN_REFERENCES_HEADER
 from shared.topics import PROBE_LOCATIONS, PROBE_RESULTS, UPTIME_CHANGES, key_of
 
 log = structlog.get_logger()
@@ -45,6 +46,8 @@ class Publisher:
         self._location = location
         self._broker: KafkaBroker | None = None
         self._refusal = ""
+        self.has_own_references = False
+        """Whether records say that the agent's file names reference hosts, so that staff are not asked."""
 
     async def send(self, records: Sequence[bytes]) -> None:
         """Publishes records made by `encode_record`, and returns once all are acknowledged.
@@ -61,6 +64,8 @@ class Publisher:
             outgoing: dict[int, list[OutgoingRecord]] = defaultdict(list)
             for location, event in events:
                 for partition, each in _divide(location, event, partitions):
+                    if self.has_own_references:
+                        each.headers[OWN_REFERENCES_HEADER] = "true"
                     outgoing[partition].append(each)
                 await asyncio.sleep(0)  # so that checks can start on time
             failpoint("probe.outbox.sent")

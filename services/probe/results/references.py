@@ -2,16 +2,16 @@
 
 External reference endpoints are probed in rounds. A failure is held back until a whole new round has run. If
 any round since the check began found the network down, the result becomes `unknown`. A result that is up
-never changes.
+never changes. Only endpoints that this agent has reached before have a say.
 """
 
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Collection, Mapping
 from typing import NamedTuple
 
-from services.probe.checks.check_result import CheckResult
+from services.probe.checks.check_result import ADDRESS_NOT_ALLOWED, CheckResult
 
 
 class Round(NamedTuple):
@@ -25,6 +25,16 @@ class Round(NamedTuple):
     ended: float
     network_gone: bool
     names_gone: bool
+
+
+def update_reached(reached: Collection[str], results: Mapping[str, CheckResult]) -> set[str]:
+    """Returns the endpoints of `results` whose silence can mean a lost network: those that answer now or were
+    `reached` before, and may still be probed. Any other may be mistyped, or behind a firewall."""
+    return {
+        name
+        for name, result in results.items()
+        if result.outcome == "up" or (name in reached and result.error != ADDRESS_NOT_ALLOWED)
+    }
 
 
 def judge_round(started: float, ended: float, answers: list[tuple[bool, CheckResult]]) -> Round:

@@ -20,6 +20,7 @@ from garant.events import (
     DowntimeCorrected,
     Event,
     LocationConfigured,
+    ReferenceHostsConfigured,
     Source,
     TargetConfigured,
     TargetDeclared,
@@ -117,6 +118,7 @@ class ProjectionState(Struct):
     """When staff removed a location (ms)."""
     trusted: set[str] = set()
     """The monitors whose outages need no confirmation, including those that were removed since."""
+    references: ReferenceHostsConfigured | None = None
 
 
 class UnusableRecord(ValueError):
@@ -306,6 +308,8 @@ class PageProjection:
         if isinstance(event, LocationConfigured):
             self.state.locations[event.location] = event
             (self.state.trusted.add if event.trusted else self.state.trusted.discard)(event.location)
+        elif isinstance(event, ReferenceHostsConfigured):
+            self.state.references = event
         elif event is None and removed.startswith(LOCATION_KEY_PREFIX):
             location = removed.removeprefix(LOCATION_KEY_PREFIX)
             self.state.locations.pop(location, None)

@@ -25,6 +25,7 @@ from shared.kafka.reconnect import Reconnector
 from shared.kafka.topic_reader import KafkaRecord, RecordsUnreadable, follow_partitions, list_partitions
 from shared.settings import KafkaSettings
 from shared.targets.checks import TRIAL_PREFIX
+from shared.targets.reference_hosts import OWN_REFERENCES_HEADER
 from shared.topics import PROBE_RESULTS
 
 log = structlog.get_logger()
@@ -67,6 +68,8 @@ class LatestResults:
         self._removed: dict[str, int] = {}
         self.locations: dict[str, int] = {}
         self.last_slots: dict[str, int] = {}
+        self.has_own_references: dict[str, bool] = {}
+        """For each location, whether the file of its agent is known to name reference hosts."""
         self.read_from, self.is_read = 0, False
 
     def of(self, target: str) -> Results:
@@ -119,6 +122,7 @@ class LatestResults:
             self._on_declared(event)
             return
         location, slot = event.location, int(event.slot)
+        self.has_own_references[location] = OWN_REFERENCES_HEADER in dict(record.headers)
         counts = slot <= record.timestamp + MAX_CLOCK_AHEAD
         # A reconnected agent reports old slots. Keep the later slot, unless it came from a wrong clock.
         plausible_until = self._clock() + MAX_CLOCK_AHEAD

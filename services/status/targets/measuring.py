@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 from typing import Annotated
 
 from fastapi import APIRouter, Query
@@ -15,7 +15,12 @@ from shared.clock import Clock
 from shared.web.api import AnyId, Text
 
 
-def measuring_routes(projection: PageProjection, views: TargetViews, clock: Clock) -> APIRouter:
+def measuring_routes(
+    projection: PageProjection,
+    views: TargetViews,
+    clock: Clock,
+    needs_references: Callable[[], bool] = lambda: False,
+) -> APIRouter:
     """Builds the measuring routes. They are async, because only the event loop may read the projection."""
     routes = APIRouter(tags=["targets"])
 
@@ -57,7 +62,11 @@ def measuring_routes(projection: PageProjection, views: TargetViews, clock: Cloc
         is_unknown = not (histories or projection.state.configured) or any(one.imported for one in histories)
         since = None if is_unknown else format_instant(first)
         return MeasuringProblems(
-            problems=problems, reported=listed, reported_version=version, monitored_since=since
+            problems=problems,
+            reported=listed,
+            reported_version=version,
+            monitored_since=since,
+            needs_reference_hosts=needs_references(),
         )
 
     return routes

@@ -37,6 +37,7 @@ from services.status.site.model import Figure, Month
 from services.status.targets.checks import check_timeouts, describe_checks, merge_checks
 from services.status.targets.import_routes import import_routes
 from services.status.targets.latest_results import LatestResults, Results
+from services.status.targets.reference_hosts import reference_routes
 from services.status.targets.target_locations import kafka_locations
 from services.status.targets.target_view import TargetView, TargetViews, page_components
 from shared.calendar import local_date
@@ -68,6 +69,7 @@ def target_routes(
     `check_unused` raises Conflict if subscriptions have a target."""
     routes = APIRouter(tags=["targets"])
     routes.include_router(import_routes(projection, views, events, clock))
+    routes.include_router(reference_routes(projection, results, events))
 
     def find(target: str) -> TargetView:
         view = views.find(target, clock())

@@ -8,10 +8,11 @@ from pydantic import AfterValidator, BaseModel, ConfigDict, Field
 
 from garant.client.status.targets import Condition
 from garant.errors import InvalidValue
-from garant.events import MAX_CHECKS, MAX_LOCATIONS
+from garant.events import MAX_CHECKS, MAX_LOCATIONS, MAX_REFERENCE_HOSTS
 from shared.requests.status.checks import HostText, ProbeCheck, PromQlText
 from shared.requests.status.fields import InstantText
 from shared.targets.checks import TARGET
+from shared.targets.reference_hosts import format_reference_host, read_reference_host
 from shared.web.paging import PageByNumber
 
 
@@ -52,6 +53,17 @@ class TargetSettings(Trial):
 
 class NewTarget(TargetSettings):
     target: str | None = Field(default=None, pattern=f"^{TARGET}$", description="By default made of the name")
+
+
+class ReferenceHosts(BaseModel):
+    model_config = ConfigDict(extra="forbid")
+    hosts: list[
+        Annotated[str, AfterValidator(lambda text: format_reference_host(read_reference_host(text)))]
+    ] = Field(max_length=MAX_REFERENCE_HOSTS, description="Each as HOST:PORT. An empty list means none")
+    replaces: list[str] | None = Field(
+        default=None,
+        description="The `hosts` that you last read, even null. 409 if they have changed",
+    )
 
 
 class TargetPage(PageByNumber):

@@ -325,7 +325,8 @@ tests:
   - name: GarantAgentOffline
     interval: 1m
     input_series:
-      - {series: 'garant_probe_network_gone{namespace="bad",instance="a"}', values: '0 1x30'}
+      - {series: 'garant_probe_reference_problem{namespace="bad",instance="a"}', values: '0 1x30'}
+      - {series: 'garant_probe_network_gone{namespace="bad",instance="a"}', values: '0x31'}
       - {series: 'garant_probe_network_gone{namespace="good",instance="a"}', values: '0 1x5 0x30'}
     promql_expr_test:
       - {expr: *firing, eval_time: 10m, exp_samples: []}

@@ -225,12 +225,12 @@ groups:
           description: Its spool is full, usually because Kafka was away for too long. These results are lost.
           runbook_url: http://127.0.0.1:28085/manual/docs/operations/runbooks/GarantProbeResultsLost.md
       - alert: GarantAgentOffline
-        expr: max by (namespace, instance) (garant_probe_network_gone) == 1
+        expr: max by (namespace, instance) (garant_probe_reference_problem or garant_probe_network_gone) == 1
         for: 10m
         labels: {severity: ticket}
         annotations:
           summary: Agent {{ $labels.instance }} does not reach its reference hosts.
-          description: It reports every target as unknown, not as down.
+          description: Either its network is gone and it reports failed checks as unknown, or a reference host has never answered.
           runbook_url: http://127.0.0.1:28085/manual/docs/operations/runbooks/GarantAgentOffline.md
       - alert: GarantCheckUnknown
         # GarantAgentOffline tells of a lost network once, instead of once for each target.

@@ -14,6 +14,7 @@ from garant.client.status.targets import (
     BEGIN_TRIAL,
     CHANGE_TARGET,
     GET_PROBING,
+    GET_REFERENCE_HOSTS,
     GET_TARGET,
     LIST_TARGETS,
     TargetDetailsResponse,
@@ -30,12 +31,14 @@ from services.console.screens.targets.check_fields import (
     parse_page,
     read_checks,
 )
+from services.console.screens.targets.reference_hosts import save_answer
 from services.console.screens.targets.screen import SCREEN, address_of, list_present
 from services.console.screens.targets.trial import Trial, read_trial
 from services.console.staff.request import RequestContext, StaffRequest
 from shared.targets.address import check_of_address, read_target_address
 from shared.targets.check_options import MAX_QUERY_LENGTH
 from shared.targets.checks import TARGET, parse_check
+from shared.targets.reference_hosts import SUGGESTED_HOSTS
 from shared.user_input.errors import UnreadableValue
 
 _INTERVALS = (10, 30, 60, 300)
@@ -77,6 +80,8 @@ def _submit(request: RequestContext, before: TargetDetailsResponse | None) -> Re
             form.refuse("locations", "nothing_to_try")
     if before is None and not form.errors:
         _check_is_new(request, body["name"])
+    if not is_trial:
+        save_answer(request)
     if form.errors:
         return _render_form(request, before, None)
     if is_trial:
@@ -206,6 +211,8 @@ def _render_form(
         address=f"{address_of(target.target)}/change" if target else "/targets/new",
         start=start,
         added=added,
+        references=None if target else request.status.call(GET_REFERENCE_HOSTS),
+        suggested=SUGGESTED_HOSTS,
         ticked={one: f"{_LOCATION}{one}" in values if was_sent else one in chosen for one in locations},
         port_fields=PORT_FIELDS,
         checkboxes=CHECKBOXES,

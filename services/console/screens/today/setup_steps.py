@@ -63,6 +63,7 @@ def list_steps(
     setup: SetupResponse | None,
     abroad: bool = False,
     needs_history: bool = False,
+    needs_references: bool = False,
     has_tickets: bool = True,
     console: ConsoleSettings | None = None,
 ) -> list[Step]:
@@ -90,6 +91,8 @@ def list_steps(
             yield Step("france", "invoices", "/system/seller")
         if measuring is not None and all(state == "removed" for state in measuring.values()):
             yield Step("targets", "targets", "/targets/new")
+        elif needs_references:
+            yield Step("references", "targets", "/targets/agents/reference-hosts", is_optional=False)
         if overview is not None and not overview.subscriptions:
             name, page = ("stripe", "stripe") if overview.stripe else ("customers", "import")
             yield Step(name, "customers", f"/customers/subscriptions/{page}", is_optional=False)

@@ -140,6 +140,7 @@ def show(request: StaffRequest) -> Response:
         has_tickets=request.uses("tickets"),
         console=request.console.settings,
         needs_history=lacks_history(overview, monitored_since, request.now, request.zone),
+        needs_references=bool(answer and answer.needs_reference_hosts),
     )
     blocked = overview.blocked if overview and not hold() else []
     shown = [ticket for group in tickets.values() for ticket in group]
