@@ -99,6 +99,7 @@ _CAUSES = {
     "location.token_replaced": ["POST /locations/{}/token"],
     "location.dismissed": ["POST /disagreements/dismiss"],
     "location.removed": ["DELETE /locations/{}"],
+    "location.references_set": ["PUT /reference-hosts"],
     "signing.replaced": ["POST /signing-keys/replace"],
     "signing.restored": ["POST /signing-keys/restore"],
     "terms.kept": ["PUT /setup/skipped/terms"],

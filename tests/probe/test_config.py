@@ -210,11 +210,10 @@ def test_as_many_checks_and_locations_as_a_target_can_have_are_allowed_and_one_m
     )
 
 
-def test_no_references_cause_a_warning() -> None:
+def test_neither_two_locations_nor_a_lack_of_reference_hosts_causes_a_warning() -> None:
     text = GOOD.replace("geneva, ", "").replace("    - {kind: tcp, host: 9.9.9.9, port: 53}\n", "")
     text = text.replace("  endpoints:\n    - {kind: icmp, host: dns.example}\n", "  interval_s: 1\n")
-    warnings = parse(text, "agent.yaml").warnings()
-    assert "references.endpoints" in warnings[0]
+    assert parse(text, "agent.yaml").warnings() == []
 
 
 @pytest.mark.parametrize("text", ["", "- a", "3", "a: !!python/object:os.system x", "&a [*a]"])
