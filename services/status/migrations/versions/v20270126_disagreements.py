@@ -4,7 +4,7 @@ import sqlalchemy as sa
 from alembic import op
 
 revision = "20270126_disagreements"
-down_revision = "20270116_former_links"
+down_revision = "20270125_scopes"
 
 
 def upgrade() -> None:
