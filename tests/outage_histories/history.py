@@ -9,8 +9,9 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from garant.client import STATUS
+from garant.client.status.maintenance import LIST_MAINTENANCE
 from garant.events.codec import decode_entry_with_event
-from garant.time import HOUR, MINUTE, format_instant, parse_instant
+from garant.time import HOUR, MINUTE, format_instant
 from shared.calendar import local_date
 from tests.console.console import open_form
 from tests.outage_histories import views
@@ -32,17 +33,18 @@ class History:
     def __init__(self, installation, seed):
         self.it, self.rng, self.log = installation, Random(seed), []
         self.down, self.removed, self.once_removed = set(), set(), set()
-        self.public = {"shop", "api"}
+        self.public, self.favourite = {"shop", "api"}, self.rng.choice(["shop", "shop", "own"])
         self.planned, self.detours, self.incidents = {}, {}, {}
         self.undone = set()
         """The offsets of the journal's entries that make or reverse a change."""
 
     def take_step(self, name):
-        target = self.rng.choice(["shop", "shop", "api", "own"])
+        """Takes a step, mostly about the target that has the most maintenance. A removed one is added."""
+        target = self.rng.choice([self.favourite] * 4 + [*ACCOUNTS])
+        name = "remove_or_add" if target in self.removed else name
         self.log.append(f"{format_instant(self.it.clock())} {name} {target}")
-        if name == "remove_or_add" or target not in self.removed:
-            getattr(self, name)(target)
-            self.check(target)
+        getattr(self, name)(target)
+        self.check(target)
 
     # Time and servers
 
@@ -181,28 +183,24 @@ class History:
         for id, concerned in self.incidents.items():
             for own, portal in it.portals.items():
                 assert portal.get(f"/incidents/{id}").status_code == (200 if own == concerned else 404)
-        listed = {one["title"]["en"]: one for one in STATUS.get("/maintenance")}
+        listed = {one.title["en"]: one for one in STATUS.call(LIST_MAINTENANCE)}
         assert len(listed) == len(self.planned)
         for one in page.summary["scheduled_maintenances"]:
             times = one["scheduled_for"], one["scheduled_until"]
-            assert times == (listed[one["name"]]["starts_at"], listed[one["name"]]["ends_at"])
+            assert times == (listed[one["name"]].starts_at, listed[one["name"]].ends_at)
         if target in self.removed:
             return
         console = views.read_console(it, target)
-        assert console.state == self._expect_state(target, listed.values())
-        if target in self.public:
-            assert views.read_component(it, target, page) == console
+        is_planned = any(
+            self.planned[one.maintenance][0] == target and one.shown_phase == "running"
+            for one in listed.values()
+        )
+        assert console.state == ("up" if target not in self.down else "maintenance" if is_planned else "down")
+        if target in self.public:  # the public API also shows maintenance during which the target stays up
+            expected = console._replace(state="maintenance") if is_planned else console
+            assert views.read_component(it, target, page) == expected
         if target not in self.once_removed:  # otherwise the customer did not have it on some days
             assert views.read_portal(it, target) == console
-
-    def _expect_state(self, target, listed):
-        now, own = self.it.clock(), (one for one in listed if self.planned[one["maintenance"]][0] == target)
-        is_planned = any(
-            one["phase"] == "running"
-            or (one["awaits_recovery"] and now < parse_instant(one["ends_at"]) + 5 * MINUTE)
-            for one in own
-        )
-        return "up" if target not in self.down else "maintenance" if is_planned else "down"
 
     def check_reversals(self):
         """Asserts that the month would close as it would without the changes that were reversed."""

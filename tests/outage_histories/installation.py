@@ -79,7 +79,7 @@ class Installation:
             STATUS.post("/targets", {"target": target, **settings_of(target, target != "own")})
             self.record(started(target, account, (target,), "3000.00", "month"), state(START, "up", target))
         self.console = new_console(folder, self.clock)
-        sign_in(self.console)
+        self.wait(HOUR)
         self.portals = {target: new_portal(account, clock=self.clock) for target, account in ACCOUNTS.items()}
 
     def _build_status(self):
@@ -149,6 +149,8 @@ class Installation:
         while self.clock.now < until:
             self.clock.now = min(until, self.clock.now + (HOUR if ms < 5 * HOUR else ms))
             self.record(events.TargetsObserved(tuple(probed), Instant(self.clock())))
+        self.console.cookies.clear()
+        sign_in(self.console, "olga")
 
     def restart(self):
         """Starts the status service again from its snapshot."""

@@ -18,6 +18,7 @@ from tests.outage_histories.installation import ACCOUNTS
 _STATES = {
     **{"operational": "up", "major_outage": "down", "under_maintenance": "maintenance"},
     **{"up": "up", "down": "down", "blue": "maintenance"},
+    "warn": "up",  # with an incident
 }
 
 
