@@ -94,7 +94,7 @@ def change_location(location: str, add_target: tuple[str], remove_target: tuple[
 @click.option("--target", help="Only those about this target.")
 @click.option("--dismiss", is_flag=True, help="Dismiss the listed times, which then stay uptime.")
 @json_option
-def list_disagreements(dismiss: bool, as_json: bool, **wanted: str | None) -> None:
+def list_disagreements(dismiss: bool, as_json: bool, **wanted: Any) -> None:
     """List uptime in which a location saw a target down.
 
     To record such a time as downtime, use `garant target correct`.
