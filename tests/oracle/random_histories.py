@@ -19,7 +19,7 @@ from tests.oracle.clock import (
     show,
 )
 from tests.oracle.history import START_EVENTS
-from tests.oracle.target_states import PRESUMED_UP
+from tests.oracle.target_states import WEAK_VOTES
 from tests.oracle.terms import BUILT_IN_TERMS
 
 Line = dict[str, Any]
@@ -372,7 +372,8 @@ def probe_history(seed: int) -> list[Line]:
                     outcome = rng.choice(("up", "down", "unknown"))
                 about = {"target": "T-1", "check": check["check"], "location": location, "slot": show(slot)}
                 is_monitor = seed % 2 and location == "genf"
-                error = PRESUMED_UP if is_monitor and outcome == "unknown" else None
+                weak = [*WEAK_VOTES][slot // step // 7 % 2]
+                error = weak if is_monitor and outcome == "unknown" else None
                 result = {**about, "outcome": outcome, "rtt_us": None, "error": error}
                 line += _lines_of([(slot + 2000, {"type": "ProbeResult", **result})])
         slot += step

@@ -11,6 +11,7 @@ from tests.oracle.clock import HOUR, parse, show
 Line = dict[str, Any]
 SIX_HOURS = 6 * HOUR
 PRESUMED_UP = "monitor: reports no outage, so presumed up"
+WEAK_VOTES = {PRESUMED_UP: "presumed", f"{PRESUMED_UP} again": "recovered"}
 
 
 def uptime_events(lines: list[Line]) -> list[tuple[int, dict[str, Any]]]:
@@ -29,10 +30,8 @@ def uptime_events(lines: list[Line]) -> list[tuple[int, dict[str, Any]]]:
         target, slot = event["target"], parse(event["slot"])
         declaration = declared[target]
         slot_votes = votes.setdefault(target, {}).setdefault(slot, {})
-        is_presumed = (event["outcome"], event.get("error")) == ("unknown", PRESUMED_UP)
-        slot_votes.setdefault(
-            (event["check"], event["location"]), "presumed" if is_presumed else event["outcome"]
-        )
+        weak = WEAK_VOTES.get(event.get("error")) if event["outcome"] == "unknown" else None
+        slot_votes.setdefault((event["check"], event["location"]), weak or event["outcome"])
         expected = {
             (check["check"], where) for check in declaration["checks"] for where in declaration["locations"]
         }
@@ -65,7 +64,7 @@ def judge_slot(declaration: dict[str, Any], votes: dict[int, dict[tuple[str, str
                     outcomes = [votes[at].get((check["check"], where)) for where in declaration["locations"]]
                     down, up = outcomes.count("down"), outcomes.count("up")
                     if not down + up:
-                        up = outcomes.count("presumed")
+                        up = outcomes.count("recovered") + outcomes.count("presumed") * (last == "up")
                     now = "unmeasured" if not down + up else last
                     if down != up:
                         now = last = "down" if down > up else "up"

@@ -88,7 +88,11 @@ class History:
             _, start, end = self.planned[id]
             new_start, new_end = (at + self.rng.choice((-40, 0, 0, 20, 180)) * MINUTE for at in (start, end))
             if max(new_start, self.it.clock() + MINUTE) < new_end:
-                self._change(id, min(end, new_end), lambda: self._set_times(id, start, end))
+                # Added time with enough notice stays excluded once it has passed, so it is reversed before.
+                is_added = self.it.clock() + 24 * HOUR <= new_start < start
+                self._change(
+                    id, new_start if is_added else min(end, new_end), lambda: self._set_times(id, start, end)
+                )
                 self._leave_out(lambda: self._set_times(id, new_start, new_end))
 
     def cancel(self, _target):

@@ -53,7 +53,7 @@ class Installation:
 
     def __init__(self, folder, stack, marked=True):
         self.folder, self.clock = folder, SetClock()
-        self.clock.now = instant(START)
+        self.clock.now = int(instant(START))
         self.story = Story().at(START)
         self.reported = Reported(self.story)
         self.projection = PageProjection(page_config({"site": ["site"]}), self.clock(), SILENT_AFTER)

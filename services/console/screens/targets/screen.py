@@ -56,18 +56,15 @@ def describe_result(locale: Locale, result: ResultResponse) -> Finding:
     reason = result.warning or result.error or ("" if outcome == "up" else "?")
     label, advice = explain_reason(locale, reason) if reason else ("", "")
     text, tone = label, "down" if outcome == "down" else "warn" if reason else "up"
-    if reason in (
-        NEVER_CALLED,
-        NO_OUTAGE_REPORTED,
-        PRESUMED_UP,
-    ):  # no vote, but nothing is wrong
+    is_presumed = reason.startswith(PRESUMED_UP)
+    if is_presumed or reason in (NEVER_CALLED, NO_OUTAGE_REPORTED):  # no vote, but nothing is wrong
         tone = "grey"
     if outcome == "up":
         text = locale.text("state_up")  # a monitor's vote has no round trip
         if rtt is not None:
             text = locale.text("round_trip", ms=f"{rtt:g}" if rtt >= 1 else "< 1")
         text += f", {label}" if label else ""
-    if advice and outcome != "down" and reason != PRESUMED_UP:
+    if advice and outcome != "down" and not is_presumed:
         advice += " " + locale.text(f"counts_{outcome}")
     return Finding(result.location, text, tone, result.at, outcome == "up", reason, label, advice)
 
