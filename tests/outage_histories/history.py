@@ -32,7 +32,7 @@ class Detour(NamedTuple):
 class History:
     def __init__(self, installation, seed):
         self.it, self.rng, self.log = installation, Random(seed), []
-        self.down, self.removed, self.once_removed = set(), set(), set()
+        self.down, self.removed, self.once_removed, self.widened = set(), set(), set(), set()
         self.public, self.favourite = {"shop", "api"}, self.rng.choice(["shop", "shop", "own"])
         self.planned, self.detours, self.incidents = {}, {}, {}
         self.undone = set()
@@ -87,9 +87,11 @@ class History:
         if id := self._choose_maintenance():
             _, start, end = self.planned[id]
             new_start, new_end = (at + self.rng.choice((-40, 0, 0, 20, 180)) * MINUTE for at in (start, end))
+            new_start = max(new_start, start) if id in self.widened else new_start
             if max(new_start, self.it.clock() + MINUTE) < new_end:
                 # Added time with enough notice stays excluded once it has passed, so it is reversed before.
                 is_added = self.it.clock() + 24 * HOUR <= new_start < start
+                self.widened |= {id} if is_added else set()
                 self._change(
                     id, new_start if is_added else min(end, new_end), lambda: self._set_times(id, start, end)
                 )

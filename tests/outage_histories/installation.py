@@ -125,7 +125,7 @@ class Installation:
 
     def _deliver(self, topic, key, data):
         offset = self.projection.positions.get(f"{topic.name}/0", 0)
-        self.projection.apply(topic, 0, offset, data or b"", (), self.clock(), key)
+        self.projection.apply(topic, 0, offset, data or b"", (), int(self.clock()), key)
         if topic in (UPTIME_CHANGES, TERMS_EVENTS):
             self._journal(decode_event(data))
 
