@@ -12,7 +12,7 @@ from playwright.sync_api import expect
 from garant.choices import LANGUAGES
 from garant.client.status.own_incidents import GET_OWN_INCIDENT, LIST_OWN_INCIDENTS
 from services.console.portal.customer_request import STATUS
-from services.status.site.model import MaintenanceText, OutageChoice, PostMortem
+from services.status.site.model import MaintenanceText, OutageChoice, PostedComponent, PostMortem, Scope
 from services.status.targets.target_view import TargetViews
 from services.status.writing.text_watcher import WrittenTexts
 from shared.web.api import new_api
@@ -193,6 +193,21 @@ def test_the_next_customer_of_a_target_does_not_see_its_earlier_incident(service
 
         assert (list_targets("A-1"), list_targets("B-1")) == ({}, {"earlier": ["other"]})
         assert new_portal("A-1", clock=services.clock).get("/incidents/earlier").status_code == 404
+
+
+def test_the_last_customer_of_a_target_keeps_an_incident_from_the_day_of_its_removal(services, tmp_path):
+    story = Story().at("2026-11-01 00:00")
+    story.record(started(targets=("app", "own")), changed("2026-12-05", targets=("app",)))
+    story.record(started("S-2", "B-1", ("other",)))
+    kept = Scope(
+        {"own": PostedComponent({"en": "Own"}, ("own",))}, removed={"own": instant("2026-12-05 12:00")}
+    )
+    last = incident("last", "2026-12-05 10:00", "2026-12-05 13:00", components=("own",), scope=kept)
+    with incidents_of(story, services.clock, tmp_path) as (_, written):
+        written.texts = WrittenTexts((last,))
+
+        assert (list_targets("A-1"), list_targets("B-1")) == ({"last": ["own"]}, {})
+        assert new_portal("A-1", clock=services.clock).get("/incidents/last").status_code == 200
 
 
 def test_outages_are_computed_again_only_after_a_change(services, tmp_path, monkeypatch):
