@@ -84,7 +84,7 @@ app = _Garant(
         },
         "Status page": {
             "incident": ("cli.commands.incident:app", "Post incidents on the status page."),
-            "maintenance": ("cli.commands.maintenance:app", "Schedule maintenance on the status page."),
+            "maintenance": ("cli.commands.maintenance:app", "Schedule, change and cancel maintenance."),
             "subscriber": ("cli.commands.subscriber:app", "List, remove, export and import subscribers."),
             "webhook": ("cli.commands.webhook:app", "Post announcements and alerts to other systems."),
         },

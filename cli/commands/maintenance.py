@@ -29,7 +29,7 @@ from garant.client.status.maintenance import (
     MaintenanceResponse,
 )
 
-app = click.Group(help="Schedule, change and cancel maintenance on the status page.")
+app = click.Group(help="Schedule, change and cancel maintenance of components and targets.")
 
 
 @app.command("plan")
@@ -49,7 +49,7 @@ app = click.Group(help="Schedule, change and cancel maintenance on the status pa
 def plan_maintenance(titles: tuple[str, ...], texts: tuple[str, ...], key: str | None, **values: Any) -> None:
     """Schedule maintenance and notify subscribers."""
     body = {"title": texts_by_language(titles), "text": texts_by_language(texts), **values}
-    _print(STATUS.call(PLAN_MAINTENANCE, body=body, key=key))
+    _print(STATUS.call(PLAN_MAINTENANCE, body=body | {"targets": values["targets"] or None}, key=key))
 
 
 @app.command("change")

@@ -147,7 +147,7 @@ def test_new_fields_are_sent_only_when_they_are_used(command: str, monkeypatch: 
 def test_a_command_says_when_customers_stop_hearing_of_maintenance(monkeypatch: pytest.MonkeyPatch) -> None:
     def answer(_: object, endpoint: object, *__: object, **query: object) -> Mock:
         tells = endpoint is GET_MAINTENANCE or query["notify_customers"]
-        return Mock(notify_customers=tells, components=[], title={}, text={})
+        return Mock(notify_customers=tells, components=[], targets=[], title={}, text={})
 
     monkeypatch.setattr(type(STATUS), "call", answer)
     assert "no news of it without --notify-customers" in run("maintenance cancel m").stderr

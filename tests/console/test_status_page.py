@@ -103,6 +103,26 @@ def test_an_incident_is_written_and_resolved_by_mouse(olga: Page, installation: 
     assert STATUS.get("/incidents", open=True) == []
 
 
+def test_maintenance_of_a_hidden_target_is_planned_from_its_page_and_stays_private(
+    olga: Page, installation: dict[str, str]
+) -> None:
+    server = {"name": "Own server of Keller", "host": "localhost", "checks": [{"check": "tcp", "port": 9}]}
+    target = STATUS.post("/targets", server | {"locations": STATUS.get("/targets/demo-app")["locations"]})[
+        "target"
+    ]
+    olga.goto(f"/targets/{target}")
+    olga.keyboard.press("m")
+    write(olga, "More memory", "It restarts once.")
+    expect(olga.get_by_text("Private: this")).to_be_visible()
+    olga.keyboard.press("Control+Enter")
+    expect(olga.get_by_text("Scheduled by Olga")).to_be_visible()
+    expect(olga.locator(".head")).to_contain_text("Own server of Keller")
+    olga.get_by_role("button", name="Cancel maintenance").click()
+    olga.locator("#cancel-it").get_by_role("button", name="Cancel maintenance").click()
+    expect(olga.get_by_text("Ended or cancelled by Olga")).to_be_visible()
+    assert "More memory" not in public_page(installation)
+
+
 def test_maintenance_is_planned_by_keyboard_and_cancelled(olga: Page, installation: dict[str, str]) -> None:
     olga.goto("/targets/demo-app")
     olga.keyboard.press("m")
