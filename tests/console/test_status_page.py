@@ -106,10 +106,10 @@ def test_an_incident_is_written_and_resolved_by_mouse(olga: Page, installation: 
 def test_maintenance_of_a_hidden_target_is_planned_from_its_page_and_stays_private(
     olga: Page, installation: dict[str, str]
 ) -> None:
-    server = {"name": "Own server of Keller", "host": "localhost", "checks": [{"check": "tcp", "port": 9}]}
-    target = STATUS.post("/targets", server | {"locations": STATUS.get("/targets/demo-app")["locations"]})[
-        "target"
-    ]
+    checks = [{"check": f"tcp:{installation['GARANT_STATUS_PORT']}"}]
+    server = {"name": "Own server of Keller", "host": "127.0.0.1", "checks": checks}
+    locations = STATUS.get("/targets/demo-app")["locations"]
+    target = STATUS.post("/targets", server | {"locations": locations})["target"]
     olga.goto(f"/targets/{target}")
     olga.keyboard.press("m")
     write(olga, "More memory", "It restarts once.")
@@ -117,6 +117,7 @@ def test_maintenance_of_a_hidden_target_is_planned_from_its_page_and_stays_priva
     olga.keyboard.press("Control+Enter")
     expect(olga.get_by_text("Scheduled by Olga")).to_be_visible()
     expect(olga.locator(".head")).to_contain_text("Own server of Keller")
+    STATUS.request("DELETE", f"/targets/{target}")
     olga.get_by_role("button", name="Cancel maintenance").click()
     olga.locator("#cancel-it").get_by_role("button", name="Cancel maintenance").click()
     expect(olga.get_by_text("Ended or cancelled by Olga")).to_be_visible()
