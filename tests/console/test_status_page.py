@@ -116,7 +116,7 @@ def test_maintenance_of_a_hidden_target_is_planned_from_its_page_and_stays_priva
     expect(olga.get_by_text("Private: this")).to_be_visible()
     olga.keyboard.press("Control+Enter")
     expect(olga.get_by_text("Scheduled by Olga")).to_be_visible()
-    expect(olga.locator(".head")).to_contain_text("Own server of Keller")
+    expect(olga.locator("main")).to_contain_text("Own server of Keller")
     STATUS.request("DELETE", f"/targets/{target}")
     olga.get_by_role("button", name="Cancel maintenance").click()
     olga.locator("#cancel-it").get_by_role("button", name="Cancel maintenance").click()
