@@ -204,7 +204,7 @@ def _ask_for_reference_hosts() -> None:
 def _answer_reference_hosts(typed: str) -> None:
     """Saves the first choice of reference hosts. If somebody has chosen others, keeps those and says so."""
     try:
-        STATUS.call(SET_REFERENCE_HOSTS, body={"hosts": _read_reference_hosts(typed), "replaces": None})
+        STATUS.call(SET_REFERENCE_HOSTS, body={"hosts": _read_reference_hosts(typed), "version": ""})
     except RequestRefused as refusal:
         if refusal.status != 409:
             raise
@@ -215,7 +215,7 @@ def _read_reference_hosts(typed: str) -> list[str]:
     from shared.targets.reference_hosts import split_hosts
 
     # An empty text, as from an unset variable, is passed on so that the service refuses it.
-    return [] if typed.lower() in ("no", "none") else split_hosts(typed) or [typed]
+    return [] if typed.lower() in ("n", "no", "none") else split_hosts(typed) or [typed]
 
 
 @app.command("reference-hosts")

@@ -98,7 +98,6 @@ def _decode_value(kind: type, value: Any) -> Any:
 _encoder = msgspec.json.Encoder(enc_hook=_encode_value)
 _event = msgspec.json.Decoder(Event, dec_hook=_decode_value)
 _probe_event = msgspec.json.Decoder(ProbeEvent, dec_hook=_decode_value)
-_target = msgspec.json.Decoder(TargetConfigured, dec_hook=_decode_value)
 _configuration = msgspec.json.Decoder(
     TargetConfigured | LocationConfigured | ReferenceHostsConfigured, dec_hook=_decode_value
 )
@@ -134,11 +133,6 @@ def decode_event(data: bytes | msgspec.Raw) -> Event:
 def decode_probe_event(data: bytes | msgspec.Raw) -> ProbeEvent:
     """Decodes an event of the topic probe.results, faster than `decode_event`. Raises Undecodable."""
     return _decode_record(_probe_event, data)  # type: ignore[no-any-return]
-
-
-def decode_target(data: bytes) -> TargetConfigured:
-    """Decodes a `TargetConfigured` event from the topic probe.targets. Raises Undecodable."""
-    return _decode_record(_target, data)  # type: ignore[no-any-return]
 
 
 def decode_configuration(data: bytes) -> TargetConfigured | LocationConfigured | ReferenceHostsConfigured:

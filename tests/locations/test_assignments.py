@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import pytest
+from msgspec.structs import replace
 from starlette.exceptions import HTTPException
 
-from garant.events import CheckOutcome
+from garant.events import CheckOutcome, ReferenceHost, ReferenceHostsConfigured
 from garant.events.codec import encode
 from garant.time import MINUTE, Instant
 from services.probe.configuration.agents_file import Configuration
@@ -24,6 +25,20 @@ def assignments(*records):
     for offset, one in enumerate(records):
         known.apply(offset, 0, *((one.encode(), b"") if isinstance(one, str) else (key_of(one), encode(one))))
     return known
+
+
+def test_an_agent_gets_the_reference_hosts_except_the_targets_of_any_location():
+    first, second = ReferenceHost("a.test", 53), ReferenceHost("b.test", 53)
+    known = assignments(target("shop", "paris"), ReferenceHostsConfigured((first, second), "anna"))
+
+    def check_in():
+        return known.answer_check_in("paris", 1, 0).references
+
+    assert check_in() == (first, second)
+    known.apply(2, 0, b"api", encode(replace(target("api", "rome"), host="A.test")))
+    assert check_in() == (second,)
+    known.apply(3, 0, b"api", b"")
+    assert check_in() == (first, second)
 
 
 def test_an_agent_gets_its_targets_again_only_when_they_have_changed():

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import socket
 from collections.abc import Iterable
 from pathlib import Path
 
@@ -19,7 +20,7 @@ from garant.events import (
     TargetConfigured,
     TargetDeclared,
 )
-from garant.events.codec import Undecodable, decode_probe_event, decode_target, encode
+from garant.events.codec import Undecodable, decode_as, decode_probe_event, encode
 from services.probe.check_runner import check_once
 from services.probe.configuration.agents_file import Configuration, parse
 from services.probe.configuration.configured_targets import merge_targets
@@ -28,6 +29,7 @@ from services.probe.results.declarations import Declarations
 from shared.kafka.blocking_reader import read_topic
 from shared.kafka.publish import publish_events
 from shared.settings import KafkaSettings
+from shared.targets.reference_hosts import OWN_REFERENCES_HEADER
 from shared.topics import PROBE_RESULTS, PROBE_TARGETS
 from tests.librdkafka import produce
 from tests.probe.test_publishing import agent, count, port, wait_for
@@ -48,7 +50,7 @@ def configured(target: str, port: int, **more: object) -> TargetConfigured:
 
 
 def test_the_event_has_these_bytes() -> None:
-    assert encode(decode_target(GOLDEN)) == GOLDEN
+    assert encode(decode_as(TargetConfigured, GOLDEN)) == GOLDEN
     with pytest.raises(Undecodable):
         decode_probe_event(GOLDEN)
 
@@ -167,3 +169,20 @@ async def test_an_agent_keeps_the_last_reference_hosts_beside_its_targets(topics
     await asyncio.wait({reading})
     restarted = TargetReader(topics, tmp_path, lambda: None, lambda _: None)
     assert (restarted.references, list(restarted.targets)) == (last.hosts, ["app"])
+
+
+def test_a_running_agent_uses_new_reference_hosts_and_says_when_its_file_has_its_own(config, topics):
+    def has_own() -> bool:
+        return any(OWN_REFERENCES_HEADER in dict(one.headers) for one in read_topic(topics, PROBE_RESULTS))
+
+    home = config.parent / "probe" / "geneva"
+    with socket.create_server(("127.0.0.1", 0)) as server, agent(config, free_port(), topics.bootstrap):
+        wait_for((home / "targets.jsonl").exists)
+        port = server.getsockname()[1]
+        chosen = ReferenceHostsConfigured((ReferenceHost("127.0.0.1", port),), "anna")
+        asyncio.run(publish_events(topics, [chosen], "/test"))
+        wait_for((home / "references-reached.jsonl").exists)
+        assert not has_own()
+        config.write_text(config.read_text() + "references: {endpoints: []}\n")
+        asyncio.run(publish_events(topics, [configured("app", port)], "/test"))
+        wait_for(has_own)

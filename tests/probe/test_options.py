@@ -6,7 +6,8 @@ import pytest
 import trustme
 from structlog.testing import capture_logs
 
-from garant.events.codec import decode_target, encode
+from garant.events import TargetConfigured
+from garant.events.codec import decode_as, encode
 from services.probe.checks.request_headers import SecretUnavailable
 from services.probe.checks.web.config import Http
 from services.probe.configuration.agents_file import Configuration, parse
@@ -37,7 +38,9 @@ def check_with(options):
 
 
 def event_with(options):
-    return decode_target(GOLDEN[:-1] + b',"options":[{"check":"https:/health",' + options + b"}]}")
+    return decode_as(
+        TargetConfigured, GOLDEN[:-1] + b',"options":[{"check":"https:/health",' + options + b"}]}"
+    )
 
 
 @pytest.mark.parametrize(

@@ -33,8 +33,10 @@ def reference_routes(projection: PageProjection, results: LatestResults, events:
     async def show_reference_hosts() -> ReferenceHostsResponse:
         """Returns the hosts with which agents test their own network, unless their file names others."""
         saved = projection.state.references
+        hosts = [*map(format_reference_host, saved.hosts)] if saved else None
         return ReferenceHostsResponse(
-            hosts=[*map(format_reference_host, saved.hosts)] if saved else None,
+            hosts=hosts,
+            version="" if hosts is None else " ".join(hosts) or "none",
             ignored=list_own(saved.hosts if saved else ()),
             is_needed=needs_reference_hosts(projection, results),
         )
@@ -44,11 +46,8 @@ def reference_routes(projection: PageProjection, results: LatestResults, events:
         """Replaces the reference hosts. Agents begin to contact them within seconds."""
         hosts, saved = tuple(dict.fromkeys(map(read_reference_host, new.hosts))), projection.state.references
         if saved is None or saved.hosts != hosts:
-            if saved and "replaces" in new.model_fields_set:
-                listed = [*map(format_reference_host, saved.hosts)]
-                if new.replaces != listed:
-                    chosen = " ".join(listed) or "none"
-                    raise Conflict(f"{saved.author} has already chosen the reference hosts: {chosen}")
+            if saved and new.version not in (None, chosen := (await show_reference_hosts()).version):
+                raise Conflict(f"{saved.author} has already chosen the reference hosts: {chosen}")
             if own := list_own(hosts):
                 raise InvalidRequest(f"hosts: {own[0]} is one of your targets; choose hosts that others run")
             event = ReferenceHostsConfigured(hosts, current_author() or "api")

@@ -55,15 +55,16 @@ class NewTarget(TargetSettings):
     target: str | None = Field(default=None, pattern=f"^{TARGET}$", description="By default made of the name")
 
 
+def _reference_host(text: str) -> str:
+    return format_reference_host(read_reference_host(text))
+
+
 class ReferenceHosts(BaseModel):
     model_config = ConfigDict(extra="forbid")
-    hosts: list[
-        Annotated[str, AfterValidator(lambda text: format_reference_host(read_reference_host(text)))]
-    ] = Field(max_length=MAX_REFERENCE_HOSTS, description="Each as HOST:PORT. An empty list means none")
-    replaces: list[str] | None = Field(
-        default=None,
-        description="The `hosts` that you last read, even null. 409 if they have changed",
+    hosts: list[Annotated[str, AfterValidator(_reference_host)]] = Field(
+        max_length=MAX_REFERENCE_HOSTS, description="Each as HOST:PORT. An empty list means none"
     )
+    version: str | None = Field(default=None, description="As last read. If it is outdated, you get a 409")
 
 
 class TargetPage(PageByNumber):

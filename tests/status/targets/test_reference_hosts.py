@@ -38,20 +38,20 @@ def test_the_api_keeps_the_first_answer_and_refuses_a_target(page, saved):
     def is_on_today():
         return ask(page, "GET", "/measuring-problems").json()["needs_reference_hosts"]
 
-    assert (saved(), is_on_today()) == ({"hosts": None, "ignored": [], "is_needed": True}, True)
+    assert (saved()["hosts"], saved()["is_needed"], is_on_today()) == (None, True, True)
     for wrong in ("a.test", "a.test:0", "https://a.test:443", "a.test:53/x", ""):
         assert put(wrong) == 422
     assert put(*(f"a.test:{port}" for port in range(1, 12))) == 422
-    assert [put("Shop.example.ch.:53", "[2001:db8::1]:53", replaces=None) for _ in range(2)] == [200, 200]
-    assert put("b.test:53", replaces=None) == put(replaces=[]) == 409
+    assert [put("Shop.example.ch.:53", "[2001:db8::1]:53", version="") for _ in range(2)] == [200, 200]
+    assert put("b.test:53", version="") == put(version="none") == 409
     assert ask(page, "POST", "/targets", SHOP).status_code == 201
     assert saved()["ignored"] == ["shop.example.ch.:53"]
     assert put("shop.example.ch:22") == 422
-    assert put(replaces=saved()["hosts"]) == 200
+    assert put(version=saved()["version"]) == 200
     page.stop()
     page.start()
     page.wait_until_ready()
-    assert (saved(), is_on_today()) == ({"hosts": [], "ignored": [], "is_needed": False}, False)
+    assert (saved()["hosts"], saved()["is_needed"], is_on_today()) == ([], False, False)
 
 
 def test_nobody_is_asked_while_an_agent_has_its_own(topics, saved):

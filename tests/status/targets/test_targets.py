@@ -23,7 +23,7 @@ from garant.events import (
     TargetObserved,
     TargetStateChanged,
 )
-from garant.events.codec import decode_event, decode_target, encode
+from garant.events.codec import decode_as, decode_event, encode
 from garant.time import HOUR, MINUTE, Instant, format_instant
 from services.status.history.snapshot import decode_snapshot, encode_snapshot
 from services.status.tables import declared_targets
@@ -72,7 +72,10 @@ def publish(kafka: KafkaSettings, *events: Any) -> None:
 
 
 def on_topic(kafka: KafkaSettings) -> list[TargetConfigured | None]:
-    return [decode_target(one.value) if one.value else None for one in read_topic(kafka, PROBE_TARGETS)]
+    return [
+        decode_as(TargetConfigured, one.value) if one.value else None
+        for one in read_topic(kafka, PROBE_TARGETS)
+    ]
 
 
 @pytest.mark.smoke

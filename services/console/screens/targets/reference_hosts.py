@@ -36,8 +36,7 @@ def save_answer(request: RequestContext) -> None:
     form = request.form
     if (hosts := _read_answer(form)) is None or form.errors:
         return
-    seen = form.values.get("references_seen")
-    body = {"hosts": hosts, "replaces": None if seen is None else seen.split()}
+    body = {"hosts": hosts, "version": form.values.get("references_version", "")}
     with form.sending():
         try:
             request.status.call(SET_REFERENCE_HOSTS, body=body)
