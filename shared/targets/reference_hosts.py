@@ -41,5 +41,6 @@ def find_own_hosts(
 ) -> list[ReferenceHost]:
     """Returns the `references` that are also the host of one of the `targets`, whatever the port. They must
     not be used, because they would fail together with that target, and so hide its outage."""
-    probed = {normalize_host(one.host) for target in targets for one in (target, *target.options) if one.host}
+    hosts = (host for target in targets for host in (target.host, *(one.host for one in target.options)))
+    probed = {normalize_host(host) for host in hosts if host}
     return [one for one in references if normalize_host(one.host) in probed]
