@@ -189,7 +189,7 @@ def test_the_form_of_a_target_offers_monitors_and_needs_no_host_for_them(ida: Pa
 
     olga.get_by_role("link", name="Edit", exact=True).click()
     olga.get_by_label("zurich").check()
-    olga.get_by_label("Host").fill("127.0.0.1")
+    olga.get_by_label("Host", exact=True).fill("127.0.0.1")
     olga.get_by_label("Ports").fill("1")
     olga.get_by_role("button", name="Run test").click()
     expect(olga.get_by_text("Checks failed from 1 of 1 locations")).to_be_visible()

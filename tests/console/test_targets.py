@@ -36,7 +36,7 @@ def test_a_server_is_tried_added_and_seen_within_seconds(olga: Page, installatio
     expect(olga.get_by_text("port numbers from 1 to 65535")).to_be_visible()
     expect(olga.get_by_label("Name")).to_have_value("Webshop Müller")
 
-    olga.get_by_label("Host").fill(f"http://127.0.0.1:{port}/")  # as it is copied from a browser
+    olga.get_by_label("Host", exact=True).fill(f"http://127.0.0.1:{port}/")  # as it is copied from a browser
     olga.get_by_label("Ports").fill(installation["GARANT_DEMO_TCP_PORT"])
     olga.get_by_role("button", name="Run test").click()
     expect(olga.get_by_text("Reachable from all locations.")).to_be_visible()
@@ -82,7 +82,7 @@ def test_a_change_keeps_what_is_folded_away(olga: Page, installation: dict[str, 
 def test_options_are_tried_and_a_wrong_one_opens_its_fold(olga: Page, installation: dict[str, str]) -> None:
     olga.goto("/targets/new")
     olga.get_by_label("Name").fill("With options")
-    olga.get_by_label("Host").fill(f"http://127.0.0.1:{installation['GARANT_DEMO_HTTP_PORT']}/")
+    olga.get_by_label("Host", exact=True).fill(f"http://127.0.0.1:{installation['GARANT_DEMO_HTTP_PORT']}/")
     options, fold = olga.locator("#options > summary"), olga.locator("#web-fold")
     options.click()
     fold.locator("summary").click()
@@ -182,7 +182,7 @@ def test_a_pasted_url_is_probed_as_it_is(
     port = installation["GARANT_DEMO_HTTP_PORT"]
     olga.goto("/targets/new")
     olga.get_by_label("Name").fill("Pasted")
-    olga.get_by_label("Host").fill(f"http://127.0.0.1:{port}{pasted}")
+    olga.get_by_label("Host", exact=True).fill(f"http://127.0.0.1:{port}{pasted}")
     olga.locator("[value=try]").click()
     expect(olga.locator("#trial tbody th")).to_have_text(f"http:{port}{path}")
     expect(olga.locator("#trial td .state")).to_have_count(3)  # the agents have reported under that name
@@ -194,10 +194,10 @@ def test_a_wrong_url_is_refused_at_its_own_field(olga: Page) -> None:
     for typed in (":24080 /health", ":99999/", ":port/", f"/{'ä' * 400}"):
         olga.goto("/targets/new")
         olga.get_by_label("Name").fill("Pasted")
-        olga.get_by_label("Host").fill(f"http://127.0.0.1{typed}")
+        olga.get_by_label("Host", exact=True).fill(f"http://127.0.0.1{typed}")
         olga.locator("[value=try]").click()
         expect(olga.locator(".error")).to_have_id("field-host-error")
-        expect(olga.get_by_label("Host")).to_have_value(f"http://127.0.0.1{typed}")
+        expect(olga.get_by_label("Host", exact=True)).to_have_value(f"http://127.0.0.1{typed}")
 
 
 def test_removing_a_target_first_names_its_subscriptions(olga: Page, installation: dict[str, str]) -> None:
