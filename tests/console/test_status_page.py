@@ -4,7 +4,7 @@ emails and the log."""
 from __future__ import annotations
 
 import re
-from datetime import date, timedelta
+from datetime import UTC, datetime, timedelta
 from typing import Any
 
 import httpx2 as httpx
@@ -187,7 +187,7 @@ def test_terms_are_compared_and_published(olga: Page, installation: dict[str, st
 
 
 def test_a_new_title_keeps_the_exact_times_of_a_maintenance_that_was_moved(olga: Page) -> None:
-    day = date.today() + timedelta(days=40)
+    day = datetime.now(UTC).date() + timedelta(days=40)
     plan = {"title": {"en": "Disks"}, "text": {"en": "New disks."}, "starts_at": f"{day}T20:00:30Z"}
     planned = STATUS.post("/maintenance", plan | {"ends_at": f"{day}T21:00:00Z", "components": ["app"]})
     path = f"/maintenance/{planned['maintenance']}"
