@@ -174,7 +174,7 @@ def update(request: StaffRequest, incident: str) -> Response:
     resolves = form.values.get("then") == "resolve"
     status = "resolved" if resolves else form.choice("status", STATUSES)
     is_same = status == form.values.get("status_before")  # an unchanged status is not sent
-    body = _read_post(request, status) | {"status": None if is_same else status}
+    body: dict[str, Any] = _read_post(request, status) | {"status": None if is_same else status}
     _check_seen(request, incident, body["text"])
     if not form.errors:
         with form.sending():
