@@ -12,7 +12,14 @@ from tests.commands.helper import serve_api
 def listed(target: str, *, source: str | None = "console", is_public: bool = False) -> dict:
     """A row of the list of targets. A `source` of None means that the target was removed."""
     name, components = f"The {target}", [target] if is_public else []
-    return {"target": target, "name": name, "source": source, "components": components}
+    return {
+        "target": target,
+        "name": name,
+        "source": source,
+        "components": components,
+        "state": "up",
+        "days": [],
+    }
 
 
 @contextmanager

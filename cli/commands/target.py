@@ -370,16 +370,16 @@ def remove_target(
 ) -> None:
     """Stop monitoring a target. Its history is kept.
 
-    The target also leaves its subscriptions from today, and those are listed first. If the command is
-    interrupted, run it again.
+    The target also leaves its subscriptions from today, or from tomorrow if it was down today. They are
+    listed first. If the command is interrupted, run it again.
     """
     from shared.targets import removal
 
     if replace_with == "" or (replace_with and no_replacement):
         raise click.UsageError("Give either --replace-with and a target, or --no-replacement.")
-    if STATUS.call(GET_TARGET, target).source == "file":
+    if (details := STATUS.call(GET_TARGET, target)).source == "file":
         raise OperatorError(f"{target} is in the configuration file of the agents: remove it there first")
-    uses = removal.fetch_uses(BILLING, target)
+    uses = removal.fetch_uses(BILLING, details)
     replacement = confirm_removal(uses, "" if no_replacement else replace_with, is_confirmed=yes)
     removal.remove_target(BILLING, STATUS, uses, replacement)
     click.echo(f"removed: {target}")

@@ -125,7 +125,8 @@ def confirm_removal(uses: TargetUses, replacement: str | None, *, is_confirmed: 
         )
         for product in uses.products:
             click.echo(one_line(f"The Stripe product {product.name} loses it too."))
-        click.echo(f"They lose {target} from {uses.today} 00:00, so its downtime of today no longer counts.")
+        when = "tomorrow, so its downtime of today still counts" if uses.was_down_today else "today"
+        click.echo(f"They lose {target} from {when}.")
     if replacement is None and uses.needs_replacement:
         problem = f"{target} is a subscription's last target, and without a target no outage earns a credit."
         if not may_ask:

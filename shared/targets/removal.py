@@ -1,4 +1,4 @@
-"""Removes a target, and takes it out of its subscriptions from today.
+"""Removes a target, and takes it out of its subscriptions from today, or from tomorrow if it was down today.
 
 A subscription that kept the target would be unmeasured except while another of its targets is down, so its
 uptime could fall to 0 %.
@@ -6,7 +6,7 @@ uptime could fall to 0 %.
 
 from __future__ import annotations
 
-from datetime import date
+from datetime import date, timedelta
 from typing import NamedTuple
 
 from garant.client import ServiceClient
@@ -17,17 +17,19 @@ from garant.client.billing.subscriptions import (
     LIST_SUBSCRIPTIONS,
     SubscriptionResponse,
 )
-from garant.client.status.targets import REMOVE_TARGET
+from garant.client.status.targets import REMOVE_TARGET, TargetDetailsResponse
 
 
 class TargetUses(NamedTuple):
     """The subscriptions that have `target` on the local date `today` or later, and the Stripe products that
-    give it to their subscriptions."""
+    give it to their subscriptions. They keep a target that `was_down_today` until midnight, because a
+    subscription changes by whole days, and that downtime must still count."""
 
     target: str
     today: date
     subscriptions: list[SubscriptionResponse]
     products: list[StripeProduct]
+    was_down_today: bool
 
     def is_last_of(self, subscription: SubscriptionResponse) -> bool:
         """Whether the subscription would be left without a target, today or later."""
@@ -40,11 +42,16 @@ class TargetUses(NamedTuple):
         return any(is_last) or any(map(self.is_last_of, self.subscriptions))
 
 
-def fetch_uses(billing: ServiceClient, target: str) -> TargetUses:
-    """Asks billing what uses `target`. Raises RequestRefused and TokenMissing."""
+def fetch_uses(billing: ServiceClient, details: TargetDetailsResponse) -> TargetUses:
+    """Asks billing what uses the target in `details`. Raises RequestRefused and TokenMissing."""
+    target = details.target
     (dependents,) = billing.call(LIST_DEPENDENTS, target=target, limit=1)
     products = [one for one in billing.call(LIST_STRIPE_PRODUCTS) if one.sla and target in one.sla.targets]
-    return TargetUses(target, dependents.today, billing.read_all(LIST_SUBSCRIPTIONS, target=target), products)
+    was_down = details.state == "down" or any(
+        one.down_ms for one in details.days if one.day >= dependents.today
+    )
+    subscriptions = billing.read_all(LIST_SUBSCRIPTIONS, target=target)
+    return TargetUses(target, dependents.today, subscriptions, products, was_down)
 
 
 def remove_target(
@@ -60,11 +67,21 @@ def remove_target(
     for product in uses.products:  # first, or the next round of syncing would bring the target back
         if sla := product.sla:
             billing.call(PUT_STRIPE_PRODUCT, product.product, body=dict(sla, targets=swap(sla.targets)))
+    tomorrow = uses.today + timedelta(days=1)
     for subscription in uses.subscriptions:
         # A later date needs its own change only if it still has the target after the earlier changes.
-        for day in _list_targets(subscription, uses.today):
-            if uses.target in (targets := _list_targets(subscription, uses.today).get(day, [])):
-                body = {"effective_on": day, "targets": swap(targets)}
+        days = {*_list_targets(subscription, uses.today), *([tomorrow] if uses.was_down_today else [])}
+        for day in sorted(days):
+            by_day = _list_targets(subscription, uses.today)
+            targets = next((by_day[one] for one in sorted(by_day, reverse=True) if one <= day), [])
+            kept = [uses.target] if uses.was_down_today and day == uses.today else []
+            changed = list(dict.fromkeys([*kept, *swap(targets)]))
+            if (
+                uses.target in targets
+                and {*changed} != {*targets}
+                and day < (subscription.ends_on or date.max)
+            ):
+                body = {"effective_on": day, "targets": changed}
                 subscription = billing.call(CHANGE_SUBSCRIPTION, subscription.subscription, body=body)
     # The status service may not have heard of the changes yet.
     status.call(REMOVE_TARGET, uses.target, force=True)

@@ -4,6 +4,7 @@ import pytest
 from sqlalchemy import insert
 
 from garant.client import BILLING, STATUS, ServiceAway, ServiceClient
+from garant.client.status.targets import GET_TARGET
 from garant.events import SubscriptionChanged
 from garant.events.codec import encode
 from services.billing.api import build_api
@@ -98,6 +99,19 @@ def test_a_removed_target_leaves_its_subscriptions_from_today_and_in_later_chang
     assert targets_on("2026-02-01") == [["own"]]
 
 
+@pytest.mark.parametrize("seen", [{"state": "down"}, {"days": [{"day": "2026-01-15", "down_ms": 60_000}]}])
+def test_a_target_that_was_down_today_is_covered_until_midnight(targets, seen):
+    garant(f"{START} --target shop --target api")
+    garant(f"{START.replace('S-1', 'S-2')} --target shop")
+    garant("subscription cancel S-2 2026-01-16")
+    targets[0] |= seen
+    for _ in range(2):
+        assert "still counts" in run("target remove shop --replace-with db").stderr
+    days = "2026-01-14", "2026-01-15", "2026-01-16"
+    assert targets_on(*days) == [["shop", "api"], ["shop", "db", "api"], ["db", "api"]]
+    assert targets_on(days[1], subscription="S-2") == [["shop", "db"]]
+
+
 @pytest.mark.parametrize(("answer", "left"), [("--replace-with db", ["db"]), ("--no-replacement", [])])
 def test_a_last_target_needs_an_answer_even_if_it_is_the_last_only_later(targets, answer, left):
     garant(f"{START} --target shop --target api")
@@ -135,7 +149,9 @@ def test_an_interrupted_removal_is_finished_by_a_repeat(targets):
     garant(START)
     garant("subscription change S-1 2026-03-01 --target shop --target api")
     with pytest.raises(ServiceAway):
-        remove_target(FailingLater(*BILLING), STATUS, fetch_uses(BILLING, "shop"), "db")
+        remove_target(
+            FailingLater(*BILLING), STATUS, fetch_uses(BILLING, STATUS.call(GET_TARGET, "shop")), "db"
+        )
     assert targets[0]["source"] == "console"
     garant("target remove shop --replace-with db")
     assert targets_on(None, "2026-03-01") == [["db"], ["db", "api"]]

@@ -268,7 +268,7 @@ def _remove_target_that_is_down(installation):
     _wait_for_state(installation, "legacy", "down")
     installation.wait(minutes=45)
     _wait_for_state(installation, "legacy", "down")
-    STATUS.delete("/targets/legacy?force=true")  # the command would also take today from Moser
+    installation.garant("target remove legacy --yes")
     installation.hurry_until(lambda: not STATUS.get("/accounts/moser/budgets")[0]["down_targets"])
     installation.wait(minutes=90)  # for so long, a budget expects the measuring to resume
 

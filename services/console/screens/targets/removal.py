@@ -5,7 +5,7 @@ from __future__ import annotations
 from fastapi.responses import Response
 
 from garant.choices import Role
-from garant.client.status.targets import GET_TARGET
+from garant.client.status.targets import GET_TARGET, TargetDetailsResponse
 from services.console.screens.customers.target_picker import TargetPicker
 from services.console.screens.targets.screen import SCREEN, address_of
 from services.console.staff.request import RequestContext, StaffRequest
@@ -17,16 +17,17 @@ _NAMED_MOST = 100
 @SCREEN.get("/{target}/remove")
 def ask_before_removal(request: StaffRequest, target: str) -> Response:
     """Names the subscriptions that depend on the target, today or later."""
-    return _render(request, fetch_uses(request.billing, target))
+    details = request.status.call(GET_TARGET, target)
+    return _render(request, details, fetch_uses(request.billing, details))
 
 
 @SCREEN.post("/{target}/remove", Role.OPERATIONS)
 def remove(request: StaffRequest, target: str) -> Response:
     """Takes the target out of its subscriptions and ends its probing. If the number of subscriptions has
     changed since the preview, the preview is shown again."""
-    form, uses = request.form, fetch_uses(request.billing, target)
-    picked = TargetPicker(request).read()
-    if request.status.call(GET_TARGET, target).source == "file":
+    form, details = request.form, request.status.call(GET_TARGET, target)
+    uses, picked = fetch_uses(request.billing, details), TargetPicker(request).read()
+    if details.source == "file":
         form.refuse("", "remove_from_file")
     elif uses.subscriptions and form.values.get("seen") != str(len(uses.subscriptions)):
         form.refuse("", "remove_outdated")
@@ -38,12 +39,11 @@ def remove(request: StaffRequest, target: str) -> Response:
         with form.sending():
             remove_target(request.billing, request.status, uses, next(iter(picked), None))
             return request.redirect("/targets", request.locale.text("removed", target=target))
-    return _render(request, uses)
+    return _render(request, details, uses)
 
 
-def _render(request: RequestContext, uses: TargetUses) -> Response:
+def _render(request: RequestContext, details: TargetDetailsResponse, uses: TargetUses) -> Response:
     listed = sorted(uses.subscriptions, key=uses.is_last_of, reverse=True)[:_NAMED_MOST]
-    details = request.status.call(GET_TARGET, uses.target)
     return request.render(
         "remove.html", target=details, address=address_of(uses.target), uses=uses, listed=listed
     )
