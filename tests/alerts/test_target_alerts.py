@@ -7,8 +7,10 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from garant import events
+from garant.client.support.staff_alerts import StaffAlert
 from garant.time import DAY, HOUR, Instant
 from shared.alerts.pacing import BURST
+from shared.alerts.wording import describe_alert
 from shared.topics import PROBE_TARGETS
 from tests.alerts.installation import Installation, Instance, words
 from tests.sla.story import announced, cancelled, started
@@ -102,7 +104,8 @@ def test_maintenance_is_named_and_an_outage_that_outlasts_it_is_reported_again(e
     assert here.alerts(60) == []
     (overdue,) = here.alerts(4)
     assert (overdue.title, "maintenance is over" in words(overdue)) == ("Maintenance overrunning: app", True)
-    assert overdue.url.endswith("/status-page/maintenance/M-1")
+    alert = StaffAlert(alert="a", at=here.clock(), zone="UTC", about=overdue.about)
+    assert describe_alert(alert, "en").path == "/status-page/maintenance/M-1"
     assert here.alerts(60) == []
     here.publish(announced("2026-11-10 12:00", "2026-11-10 15:00", "2026-11-10 14:06"))
     assert here.titles(50) == []

@@ -26,7 +26,7 @@ from tests.databases import SetClock
 from tests.figures.budgets import ServedBudgets, tight_november
 from tests.figures.replicas import replica_of
 from tests.figures.reported_story import strict_november
-from tests.sla.story import started, state
+from tests.sla.story import announced, observed, started, state
 from tests.status.projected_page import SILENT_AFTER, ProjectedPage
 from tests.status.test_gauges import CHECKS, NOON, changed
 from tests.waiting import eventually
@@ -148,6 +148,27 @@ def test_today_counts_all_of_a_wide_outage_and_still_shows_its_incident(read, an
     assert "Power cut" in words
     assert "and 121 more" in words
     assert "db is down 1 customer · 3 h 26 min of error budget left" in words, "though it is last by name"
+
+
+def test_the_console_tells_planned_downtime_from_an_overrun_and_names_a_gap(read, served):
+    page, clock = ProjectedPage({"shop": ["app"]}), lambda: NOON
+    for name, ends_at in (("db", "2026-11-20 23:00"), ("mx", "2026-11-20 09:30")):
+        page.record(announced("2026-11-20 09:00", ends_at, name=f"M-{name}", target=name))
+        page.record(state("2026-11-20 09:10", "down", name), state("2026-11-20 09:20", "unmeasured", name))
+        page.record(state("2026-11-20 09:22", "down", name), observed(NOON, name))
+        page.projection.note_declaration(TargetDeclared(name, name, 60, CHECKS, ("zurich",), 2, 2, NOON))
+    results = LatestResults(KafkaSettings(), clock, page.projection.note_declaration)
+    views = TargetViews(page.projection, results, SILENT_AFTER)
+    real = target_routes(page.projection, views, results, EventPublisher(KafkaSettings(), clock), clock)
+    served.api.router.routes[:0] = real.routes
+    served.api.add_api_route("/dependents", lambda: [])
+
+    today, planned, overrun = read("/today"), read("/targets/db"), read("/targets/mx")
+
+    assert "db is under maintenance" in today
+    assert "Maintenance overrunning: mx is still down" in today
+    assert ("db in maintenance" in planned, "Down: db" in planned) == (True, False)
+    assert re.search(r"Down: mx Since [^(]*09:10 \(.*\) · maintenance overran · no data for 2 min", overrun)
 
 
 def test_today_counts_the_decisions_that_it_does_not_list(read, answers, served):

@@ -43,6 +43,15 @@ def read(story, month="2026-11", account="A-1", now=None):
     return read_account_month(replica_of(story), account, first_day, instant(now or story.now))
 
 
+def test_a_gap_that_is_not_bridged_is_named_in_one_outage():
+    story = november(("2026-11-10 10:00", "2026-11-10 22:00"))
+    story.record(state("2026-11-10 11:00", "unmeasured"), state("2026-11-10 21:00", "down"))
+    close_month(story)
+    (outage,) = read(story).subscriptions[0].outages
+    assert (outage.starts_at, outage.ends_at) == (instant("2026-11-10 10:00"), instant("2026-11-10 22:00"))
+    assert (outage.down_ms, outage.counted_ms, outage.gap_ms) == (2 * HOUR, 2 * HOUR, 10 * HOUR)
+
+
 def test_a_closed_month_has_its_verdict_and_its_outages():
     story = november(("2026-11-10 10:00", "2026-11-10 16:00"))
     close_month(story)

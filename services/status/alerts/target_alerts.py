@@ -75,7 +75,7 @@ def _find_change(target: TargetOutages, alerted: TargetAlerted, now: int) -> _Ch
             return shown, TargetAlerted(new[0].starts_at, last.starts_at)
         return (shown, TargetAlerted(last.ends_at)) if last.ends_at > alerted.down_at else None
     is_known = alerted.down_at is not None and (alerted.is_flapping or last.starts_at <= alerted.down_at)
-    overran_at = target.overrun and target.overrun.ends_at
+    overran_at = target.overrun.ends_at if target.overrun else None
     if (
         is_known
         and overran_at in (None, alerted.overran_at)
@@ -119,7 +119,7 @@ def _summarize(
         outages=len(outages),
         down_ms=sum(one.down_ms for one in outages),
         gap_ms=sum(one.gap_ms for one in outages),
-        overruns=target.overrun and target.overrun.maintenance,
+        overruns=target.overrun.maintenance if target.overrun else None,
         is_flapping=False,
         maintenance_until=_maintenance_until(target, outages[0].starts_at, up_at or now),
         outlasts_maintenance=False,

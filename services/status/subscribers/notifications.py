@@ -117,7 +117,7 @@ def _describe_change(site: Site, change: ConditionChange, language: Language) ->
     return messages.ComponentChange(
         name=_clip(component.name[language]),
         at=format_instant(change.at),
-        lasted_ms=outage and outage.down_ms,
+        lasted_ms=outage.down_ms if outage else None,
         gap_ms=outage.gap_ms if outage else 0,
     )
 

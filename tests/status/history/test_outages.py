@@ -43,7 +43,9 @@ def shop(*recorded: Any, targets: tuple[str, ...] = ("app",)) -> ProjectedPage:
 
 
 def staff_view(projection: PageProjection, time: str) -> TargetView:
-    view = TargetViews(projection, Mock(LatestResults, of=lambda _: {}), SILENT_AFTER).find("app", instant(on(time)))
+    view = TargetViews(projection, Mock(LatestResults, of=lambda _: {}), SILENT_AFTER).find(
+        "app", instant(on(time))
+    )
     assert view is not None
     return view
 

@@ -346,7 +346,14 @@ def expected(moves: list[tuple[str, Condition]]) -> list[tuple[str, str]]:
             if move == (id, UP if len(turns) % 2 else DOWN):
                 turns.append((number, move[1]))
         for number, condition in turns[:5][-1:]:
-            components = [{"name": id.upper(), "at": f"2026-11-24T12:00:00.{number:03d}Z", "lasted_ms": None, "gap_ms": 0}]
+            components = [
+                {
+                    "name": id.upper(),
+                    "at": f"2026-11-24T12:00:00.{number:03d}Z",
+                    "lasted_ms": None,
+                    "gap_ms": 0,
+                }
+            ]
             about = {"kind": "change", "condition": condition.value, "components": components, "unlisted": 0}
             emails += [(who, str(about)) for who in recipients]
     return sorted(emails)

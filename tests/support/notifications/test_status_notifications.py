@@ -104,6 +104,14 @@ def test_maintenance_that_is_prolonged_does_not_begin_again() -> None:
     assert "maintenance window changed" in read(language="en", about=prolonged)["Subject"]
 
 
+def test_an_overrun_and_a_gap_in_an_outage_are_named() -> None:
+    overrun = {"kind": "maintenance", **ABOUT["maintenance"], "phase": "overrunning"}
+    assert "maintenance overrunning" in read(language="en", about=overrun)["Subject"]
+    back = {"name": "API", "at": AT, "lasted_ms": 600_000, "gap_ms": 120_000}
+    email = read(language="en", about={"kind": "change", "condition": "up", "components": [back]})
+    assert "(no monitoring data for 2 min)" in " ".join(email.get_body(("plain",)).get_content().split())
+
+
 def test_one_click_ends_a_subscription_that_was_confirmed() -> None:
     email = read()
     assert email["List-Unsubscribe"] == f"<{UNSUBSCRIBE}>"
