@@ -152,10 +152,10 @@ def test_today_counts_all_of_a_wide_outage_and_still_shows_its_incident(read, an
 
 def test_the_console_tells_planned_downtime_from_an_overrun_and_names_a_gap(read, served):
     page, clock = ProjectedPage({"shop": ["app"]}), lambda: NOON
-    for name, ends_at in (("db", "2026-11-20 23:00"), ("mx", "2026-11-20 09:30")):
-        page.record(announced("2026-11-20 09:00", ends_at, name=f"M-{name}", target=name))
-        page.record(state("2026-11-20 09:10", "down", name), state("2026-11-20 09:20", "unmeasured", name))
-        page.record(state("2026-11-20 09:22", "down", name), observed(NOON, name))
+    for name, ends_at in (("db", "2026-11-10 23:00"), ("mx", "2026-11-10 09:30")):
+        page.record(announced("2026-11-10 09:00", ends_at, name=f"M-{name}", target=name))
+        page.record(state("2026-11-10 09:10", "down", name), state("2026-11-10 09:20", "unmeasured", name))
+        page.record(state("2026-11-10 09:22", "down", name), observed(NOON, name))
         page.projection.note_declaration(TargetDeclared(name, name, 60, CHECKS, ("zurich",), 2, 2, NOON))
     results = LatestResults(KafkaSettings(), clock, page.projection.note_declaration)
     views = TargetViews(page.projection, results, SILENT_AFTER)

@@ -81,6 +81,8 @@ def test_a_target_is_added_shown_changed_and_removed(page: StatusPage, topics: K
     added = ask(page, "POST", "/targets", SHOP | {"checks": with_port})
     assert added.status_code == 201, added.text
     assert added.json() | {"configured_at": ""} == {
+        "outage": None,
+        "maintenance": None,
         **SHOP,
         **{"target": "webshop-mueller", "source": "console", "state": "silent", "since": None},
         **{"reported_at": None, "uptime_percent": None, "promised_percent": None, "interval_s": 10},
