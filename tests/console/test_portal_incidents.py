@@ -277,3 +277,15 @@ def test_a_recovered_component_keeps_its_incident_and_is_green_again(services, p
     page = words(read(services, "/", "B-1"))
     assert "Affects: other · Recovered: other" in page
     assert "incident open" not in page
+
+
+def test_a_target_is_in_maintenance_until_the_maintenance_overruns(services):
+    services.page.record(announced("2026-12-15 08:00", "2026-12-15 09:58", name="late", target="app"))
+    assert "app In maintenance" in words(read(services, "/"))
+
+    services.page.record(announced("2026-12-15 08:00", "2026-12-15 09:50", name="late", target="app"))
+    page = words(read(services, "/"))
+    services.page.record(maintenance_cancelled("2026-12-14 10:00", "late", "app"))
+
+    assert "Maintenance overrunning" in page
+    assert "app Down" in page
