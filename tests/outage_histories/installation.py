@@ -1,5 +1,5 @@
-"""The status service, the SLA projection, billing, support, console and portal in one process, on a clock that
-the test moves. Where Kafka would carry an event, `Installation.record` does."""
+"""The status service, the SLA projection, billing, support, console and portal in one process, on a clock
+that the test moves. Where Kafka would carry an event, `Installation.record` does."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """Random changes of maintenance and targets, around outages and restarts.
 
 1. A change and its reversal leave uptime and credits as they were, whatever happened in between.
-2. After each step, the console, the portal and the public page agree on a target's state, downtime and outages.
+2. After each step, console, portal and public page agree on a target's state, downtime and outages.
 3. A restart ends no outage.
 4. An incident stays in the portal of exactly its customers, and nothing private reaches the public page.
 
