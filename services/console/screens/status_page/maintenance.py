@@ -134,7 +134,7 @@ def show_cost(request: StaffRequest, maintenance: str) -> Response:
     return request.render("maintenance_cost.html", 200, cost=_read_cost(request, maintenance, **times))
 
 
-def _read_cost(request: RequestContext, maintenance: str, **times: str) -> MaintenanceCost | None:
+def _read_cost(request: RequestContext, maintenance: str, **times: Any) -> MaintenanceCost | None:
     with ignore_refusal(503):  # the status service is still reading the journal
         return request.status.call(GET_MAINTENANCE_COST, maintenance, **times)
     return None
