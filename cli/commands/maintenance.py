@@ -58,8 +58,8 @@ def plan_maintenance(titles: tuple[str, ...], texts: tuple[str, ...], key: str |
 
 @app.command("change")
 @click.argument("maintenance")
-@click.option("--title", "titles", multiple=True, metavar="[LANGUAGE=]TITLE", help="The new title.")
-@click.option("--text", "texts", multiple=True, metavar="[LANGUAGE=]TEXT", help="The new text.")
+@click.option("--title", "titles", multiple=True, metavar="[LANGUAGE=]TITLE", help="Replaces all languages.")
+@click.option("--text", "texts", multiple=True, metavar="[LANGUAGE=]TEXT", help="Replaces all languages.")
 @click.option("--from", "starts_at", type=INSTANT, metavar="INSTANT", help="The new start.")
 @click.option("--until", "ends_at", type=INSTANT, metavar="INSTANT", help="The new end.")
 @click.option("--dry-run", is_flag=True, help="Only show what the new times would cost.")
@@ -69,7 +69,7 @@ def change_maintenance(
 ) -> None:
     """Change the text or times of scheduled maintenance.
 
-    What you leave out stays as it is. If the times change, subscribers are notified again.
+    What you leave out stays as it is. New times are announced to the same people as before.
     """
     before = STATUS.call(GET_MAINTENANCE, maintenance)
     times = {name: values[name] or getattr(before, name) for name in ("starts_at", "ends_at")}
@@ -83,7 +83,7 @@ def change_maintenance(
         "title": texts_by_language(titles) or before.title,
         "text": texts_by_language(texts) or before.text,
     }
-    _print_change(before, STATUS.call(CHANGE_MAINTENANCE, maintenance, body=wording | values | times))
+    _print(STATUS.call(CHANGE_MAINTENANCE, maintenance, body=wording | times | _audience(before, values)))
 
 
 @app.command("cancel")
@@ -92,7 +92,7 @@ def change_maintenance(
 def cancel_maintenance(maintenance: str, **notify: Any) -> None:
     """Cancel maintenance, or end it now if it has begun."""
     before = STATUS.call(GET_MAINTENANCE, maintenance)
-    _print_change(before, STATUS.call(CANCEL_MAINTENANCE, maintenance, **notify))
+    _print(STATUS.call(CANCEL_MAINTENANCE, maintenance, **_audience(before, notify)))
 
 
 @app.command("restore")
@@ -101,7 +101,7 @@ def cancel_maintenance(maintenance: str, **notify: Any) -> None:
 def restore_maintenance(maintenance: str, **notify: Any) -> None:
     """Undo the cancellation or early end of maintenance."""
     before = STATUS.call(GET_MAINTENANCE, maintenance)
-    _print_change(before, STATUS.call(RESTORE_MAINTENANCE, maintenance, body=notify))
+    _print(STATUS.call(RESTORE_MAINTENANCE, maintenance, body=_audience(before, notify)))
 
 
 @app.command("list")
@@ -129,13 +129,10 @@ def show_maintenance(maintenance: str, as_json: bool) -> None:
     _print(STATUS.call(GET_MAINTENANCE, maintenance), as_json)
 
 
-def _print_change(before: MaintenanceResponse, after: MaintenanceResponse) -> None:
-    _print(after)
-    if before.notify_customers and not after.notify_customers:
-        click.echo(
-            "Customers were told of this maintenance, but get no news of it without --notify-customers.",
-            err=True,
-        )
+def _audience(before: MaintenanceResponse, options: dict[str, Any]) -> dict[str, Any]:
+    """Who is told of a change: those whom the options name, or without options the same people as before."""
+    given = {name: options[name] for name in ("notify_subscribers", "notify_customers")}
+    return given if {*given.values()} != {None} else {name: getattr(before, name) for name in given}
 
 
 def _print(maintenance: MaintenanceResponse, as_json: bool = False) -> None:

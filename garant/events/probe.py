@@ -23,10 +23,9 @@ MAX_RESULTS = 1_000
 event."""
 ProbeOutcome = Literal["up", "down", "unknown"]
 PRESUMED_UP = "monitor: reports no outage, so presumed up"
-"""The error text of an "unknown" result that counts as up if no location voted up or down on its check. It
-ends no outage, because the monitor may have missed that outage."""
-RECOVERED = f"{PRESUMED_UP} again"
-"""Like `PRESUMED_UP`, but it can end an outage, because the monitor has lately reported a recovery."""
+"""The error text of an "unknown" result that counts as up if no location voted up or down on its check."""
+STILL_UP = f"{PRESUMED_UP} as before"
+"""Like `PRESUMED_UP`, but it ends no outage, because the agent that saw the outage may only be away."""
 RoundTripTime = Annotated[int, Meta(le=86_400_000_000)]
 """The round-trip time of a check, in microseconds."""
 RequestCount = Annotated[int, Meta(ge=0, le=2**63 - 1)]

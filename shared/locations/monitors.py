@@ -20,7 +20,7 @@ from garant.events import (
     ReportedChange,
     TargetConfigured,
 )
-from garant.events.probe import PRESUMED_UP, RECOVERED
+from garant.events.probe import PRESUMED_UP, STILL_UP
 from garant.time import HOUR, MINUTE, SECOND, Instant
 
 MONITOR_CHECK = "monitor"
@@ -187,15 +187,6 @@ def explain_silence(location: LocationConfigured, heard: LocationHeard | None, n
     return None if limit_s is None or -10 * MINUTE < age <= limit_s * SECOND else NO_SIGN_OF_LIFE
 
 
-def ended_at(alert: MonitorReported, location: LocationConfigured) -> int:
-    """When the monitor reported the end of the alert's outage, or staff cleared it; 0 if it goes on."""
-    return (
-        0
-        if is_down(alert, location)
-        else max(alert.changes[-1].received_at, location.cleared.get(alert.name, 0))
-    )
-
-
 def vote(
     location: LocationConfigured,
     product: str,
@@ -204,7 +195,6 @@ def vote(
     has_outage: bool,
     has_agents: bool,
     is_alone: bool,
-    has_recovered: bool = False,
 ) -> tuple[ProbeOutcome, str | None]:
     """A monitor's vote on a target, as (outcome, error text). A monitor that reports no outage has measured
     nothing, so it votes "up" only if it `is_alone`, where it can outvote nobody. If it sends no heartbeats,
@@ -215,7 +205,7 @@ def vote(
         return "down", REPORTED_BY + product
     if has_agents and location.silent_after_s is None:
         return "unknown", NO_OUTAGE_REPORTED
-    return ("up", None) if is_alone else ("unknown", RECOVERED if has_recovered else PRESUMED_UP)
+    return ("up", None) if is_alone else ("unknown", STILL_UP if has_agents else PRESUMED_UP)
 
 
 def find_lone_monitors(because: Sequence[Evidence]) -> tuple[str, ...]:

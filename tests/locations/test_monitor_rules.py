@@ -8,7 +8,7 @@ import random
 import pytest
 
 from garant.events import MAX_CHANGES, LocationHeard
-from garant.events.probe import PRESUMED_UP, RECOVERED
+from garant.events.probe import STILL_UP
 from garant.time import HOUR, MINUTE, SECOND, Instant
 from shared.locations import monitors
 from shared.locations.formats import read_call
@@ -110,7 +110,7 @@ def test_a_name_belongs_to_the_chosen_target_or_to_an_assigned_one_that_is_calle
 @pytest.mark.parametrize(
     ("silent_after_s", "heard_ago", "has_outage", "has_agents", "vote"),
     [
-        (600, 600 * SECOND, False, True, ("unknown", PRESUMED_UP)),
+        (600, 600 * SECOND, False, True, ("unknown", STILL_UP)),
         (600, 601 * SECOND, False, False, ("unknown", monitors.NO_SIGN_OF_LIFE)),
         (600, 601 * SECOND, True, False, ("unknown", monitors.NO_SIGN_OF_LIFE)),
         (None, None, False, False, ("unknown", monitors.NEVER_CALLED)),
@@ -230,13 +230,3 @@ def test_every_kind_of_repeat_renews_an_outage_and_only_a_monitor_that_repeats_n
     alert = alert_after(("down", 10, 10), repeat, monitor=monitor)
     assert [monitors.has_expired(alert, monitor, at * MINUTE) for at in (35, 36)] == [False, True]
     assert not monitors.has_expired(alert, KUMA, 999 * HOUR)
-
-
-def test_only_a_monitor_that_has_seen_a_recovery_can_end_an_outage_without_agents():
-    monitor = location("gatus", "json", silent_after_s=600)
-    alert = monitors.add_report(None, monitor, monitors.Report("shop", "down"), T0)
-    assert monitors.ended_at(alert, monitor) == 0
-    alert = monitors.add_report(alert, monitor, monitors.Report("shop", "up"), T0 + MINUTE)
-    assert monitors.ended_at(alert, monitor) == T0 + MINUTE
-    options = {"has_outage": False, "has_agents": True, "is_alone": False, "has_recovered": True}
-    assert monitors.vote(monitor, "Gatus", None, **options) == ("unknown", RECOVERED)

@@ -160,7 +160,7 @@ Tickets and quota after the marker
 64. A year that a cancellation had ended at the marker is not over once that end moves to a later date.
 65. A ticket that is opened as `moved` is neither at risk nor missed until a minute after that was recorded.
 66. A maintenance is open at the marker until its end or cancellation. Added time has notice until its own
-    start. Time that has passed stays part of a maintenance whose new start is still to come.
+    start. Time that has passed stays part of a maintenance whose start is moved past it.
     One that `restores` another starts with that one's terms and deadlines, open and unanswered.
 """
 

@@ -11,7 +11,7 @@ from tests.oracle.clock import HOUR, parse, show
 Line = dict[str, Any]
 SIX_HOURS = 6 * HOUR
 PRESUMED_UP = "monitor: reports no outage, so presumed up"
-WEAK_VOTES = {PRESUMED_UP: "presumed", f"{PRESUMED_UP} again": "recovered"}
+WEAK_VOTES = {PRESUMED_UP: "presumed", f"{PRESUMED_UP} as before": "still"}
 
 
 def uptime_events(lines: list[Line]) -> list[tuple[int, dict[str, Any]]]:
@@ -64,7 +64,7 @@ def judge_slot(declaration: dict[str, Any], votes: dict[int, dict[tuple[str, str
                     outcomes = [votes[at].get((check["check"], where)) for where in declaration["locations"]]
                     down, up = outcomes.count("down"), outcomes.count("up")
                     if not down + up:
-                        up = outcomes.count("recovered") + outcomes.count("presumed") * (last == "up")
+                        up = outcomes.count("presumed") + outcomes.count("still") * (last == "up")
                     now = "unmeasured" if not down + up else last
                     if down != up:
                         now = last = "down" if down > up else "up"

@@ -135,8 +135,7 @@ def excluded_windows(history: History, target: str) -> list[tuple[int, int, int]
         start, ends[name], at = (parse(event[field]) for field in ("starts_at", "ends_at", "announced_at"))
         announced.setdefault(name, []).append((start, ends[name], at))
         if corrected and name in windows:
-            passed = at if at <= start else min(start, announced[name][-2][0])
-            past = [one for one in _within(windows[name], 0, passed) if one[2] >= 0]
+            past = [one for one in _within(windows[name], 0, min(at, start)) if one[2] >= 0]
             windows[name] = past + _within(_notices(announced[name]), start, ends[name])
         else:
             windows[name] = _within([(start, ends[name], start - at)], start, ends[name])

@@ -16,7 +16,7 @@ from tests.commands.helper import garant
 from tests.console.console import open_form
 from tests.outage_histories.installation import running_installation
 from tests.outage_histories.views import read_public_page, words_of
-from tests.sla.story import instant, state, totals
+from tests.sla.story import credits, instant, state, totals
 
 pytestmark = pytest.mark.slow
 STARTS, ENDS = instant("2026-11-03 10:00"), instant("2026-11-03 12:00")
@@ -66,9 +66,14 @@ def test_the_form_says_what_an_extension_costs_and_the_announced_time_stays_excl
 
 def test_the_command_changes_only_what_it_is_given_and_a_dry_run_nothing(it):
     go_down(it, 110)
-    earlier = "--from", format_instant(STARTS + HOUR)
-    assert garant("maintenance change", it.id, *earlier, "--dry-run") == "change in credits: CHF 4.17\n"
-    changed = garant("maintenance change", it.id, "--until", format_instant(ENDS + HOUR))
+    later = "--from", format_instant(STARTS + HOUR)
+    assert garant("maintenance change", it.id, *later, "--dry-run") == "change in credits: none\n"
+    longer = "--until", format_instant(ENDS + HOUR)
+    assert garant("maintenance change", it.id, *longer, "--dry-run").endswith("down then: CHF 4.17\n")
+    garant("maintenance change", it.id, "--no-notify", "--notify-customers")
+    changed = garant("maintenance change", it.id, *longer)
+    shown = STATUS.get(f"/maintenance/{it.id}")
+    assert (shown["notify_subscribers"], shown["notify_customers"]) == (False, True)
     assert f"from {format_instant(STARTS)} to {format_instant(ENDS + HOUR)}" in changed
     assert f"downtime counts from {format_instant(ENDS)}" in changed
     assert "New disks." in changed
@@ -139,7 +144,7 @@ def test_maintenance_that_lost_its_notice_waits_for_one_decision(it, choice, cre
     form = open_form(it.console, it.address, "review")
     assert it.console.post(f"{it.address}/review", data=form | choice).status_code == 303
     assert "reviewed already" in it.console.post(f"{it.address}/review", data=form | {"exclude": "on"}).text
-    assert totals(it.story.emitted) == {"shop/uptime/2026-11": credit}
+    assert [total for _, _, total in credits(it.story.emitted)] == list(dict.fromkeys(["12.50", credit]))
     assert STATUS.get(f"/maintenance/{it.id}")["ends_at"] == format_instant(ENDS + HOUR)
     assert asyncio.run(find_unreviewed(it.engine, it.projection.state)) == {}
     assert it.site().components["shop"].months[1].figure.down_ms == down_minutes * MINUTE

@@ -14,7 +14,7 @@ from msgspec.structs import replace
 
 from garant.errors import InvalidRequest, OperatorError, Unavailable
 from garant.events import CheckOutcome, LocationConfigured, LocationEvent, LocationHeard, MonitorReported
-from garant.time import HOUR, MINUTE, SECOND, Instant, format_instant
+from garant.time import MINUTE, SECOND, Instant, format_instant
 from services.probe.checks.check_result import SlotResults
 from services.probe.receiver.assignments import MAX_CLOCK_ERROR_MS, Assignments, declare_target
 from services.probe.results.publisher import Publisher
@@ -209,10 +209,6 @@ class Intake:
         down = {matched.get(one.name) for one in firing}
         expired = set(matched.values()) - down
         silence = monitors.explain_silence(location, self.heard.last_call(location), self._clock())
-        # Long enough to confirm a recovery, even if the receiver restarts meanwhile.
-        since, every = self._clock() - max(HOUR, 10 * interval_ms), self.heard.alerts(location).values()
-        ended = (one.name for one in every if monitors.ended_at(one, location) > since)
-        recovered = set(monitors.match_names(ended, location, targets).values())
         for name, target in targets.items():
             if target.interval_s * SECOND == interval_ms:
                 has_agents = bool(monitors.without_monitors(self.assignments.locations, target.locations))
@@ -224,7 +220,6 @@ class Intake:
                     has_outage=name in down,
                     has_agents=has_agents,
                     is_alone=len(target.locations) == 1,
-                    has_recovered=name in recovered,
                 )
                 required = (one.check for one in target.checks if one.required)
                 yield from (CheckOutcome(name, check, outcome, None, error) for check in required)

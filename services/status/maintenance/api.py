@@ -222,10 +222,9 @@ def maintenance_routes(
         if not (await show(maintenance)).lost_ms:
             raise Conflict(f"maintenance {maintenance} has been reviewed already, or needs no review")
         for target, part in parts_of(maintenance).items() if exclude else ():
-            times = map(Instant, (part.starts_at, part.ends_at, part.announced_at))
-            await events.publish(MaintenanceAnnounced(target, maintenance, *times))
-            if part.cancelled_at is not None:
-                await events.publish(MaintenanceCancelled(target, maintenance, Instant(part.cancelled_at)))
+            if part.spans:
+                times = map(Instant, (part.starts_at, part.in_force_until, part.announced_at))
+                await events.publish(MaintenanceAnnounced(target, maintenance, *times))
         await write(partial(store_change, maintenance=maintenance, action="changed", now=clock()))
         return await show(maintenance)
 

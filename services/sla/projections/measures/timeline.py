@@ -80,7 +80,7 @@ class PlannedMaintenance(Struct, array_like=True, gc=False):
     announced: tuple[NoticeSpan, ...] = ()
     """All time that was ever announced under this id, in order, each part with its longest notice."""
     elapsed: tuple[NoticeSpan, ...] = ()
-    """The time before `starts_at` that had passed under this maintenance when it was postponed."""
+    """The time before `starts_at` that had passed under this maintenance when its start was moved."""
     keeps_notice: bool = False
     """Whether `announced` counts. If not, only the last announcement gives notice, as in release 0.6.0."""
 
@@ -288,9 +288,9 @@ def change_maintenance(
 ) -> PlannedMaintenance:
     """Returns the maintenance `old` with the times of `event`, and without its cancellation.
 
-    Time that was announced before keeps its notice, and added time has notice until its own start. If the new
-    start is still to come, the time that has passed under the maintenance stays part of it. Unless the rules
-    are `corrected`, the event replaces all earlier announcements.
+    Time that was announced before keeps its notice, and added time has notice until its own start. Time that
+    has passed under the maintenance stays part of it, even if the new start is later. Unless the rules are
+    `corrected`, the event replaces all earlier announcements.
     """
     start, end, at = int(event.starts_at), int(event.ends_at), int(event.announced_at)
     known = list(old.announced) if old else []
@@ -303,8 +303,7 @@ def change_maintenance(
         announced += [(since, until, max(notices))] if notices else []
     elapsed: list[NoticeSpan] = []
     if old and corrected:
-        passed = at if at <= start else min(start, old.starts_at)
-        elapsed = [part for part in clip_states(old.notices, -NEVER, passed) if part[2] >= 0]
+        elapsed = [part for part in clip_states(old.notices, -NEVER, min(at, start)) if part[2] >= 0]
     return PlannedMaintenance(start, end, at, None, tuple(announced), tuple(elapsed), corrected)
 
 

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 from msgspec import Struct
 
 from garant.events import Evidence, ProbeOutcome, State, TargetDeclared
-from garant.events.probe import PRESUMED_UP, RECOVERED
+from garant.events.probe import PRESUMED_UP, STILL_UP
 from garant.time import SECOND
 
 if TYPE_CHECKING:
@@ -146,7 +146,7 @@ def judge_slot(
         downs = (votes.down >> check * location_count & row).bit_count()
         if ups == downs == 0 and votes.errors:
             voters = range(check * location_count, (check + 1) * location_count)
-            counting = (RECOVERED,) if down_checks & bit else (RECOVERED, PRESUMED_UP)
+            counting = (PRESUMED_UP,) if down_checks & bit else (PRESUMED_UP, STILL_UP)
             ups = sum(votes.errors.get(voter) in counting for voter in voters)
         if ups == downs == 0:
             unmeasured = True

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from garant.events.probe import PRESUMED_UP, RECOVERED
+from garant.events.probe import PRESUMED_UP, STILL_UP
 from garant.time import HOUR, MINUTE, SECOND
 from services.sla.projections.states.target_state import MAX_UNDECIDED
 from tests.sla.probe_story import T0, WORDS, UptimeStory, declared, result, timeline
@@ -36,11 +36,11 @@ def test_the_majority_of_locations_decides(votes: str, state: str) -> None:
 
 def test_a_presumed_up_counts_only_for_a_check_without_any_other_vote() -> None:
     story = UptimeStory(declared(("icmp", "tcp:443"), TWO, confirm_down=1, confirm_up=1))
-    slots = [("u", PRESUMED_UP), ("d", PRESUMED_UP), ("?", PRESUMED_UP), ("?", RECOVERED)]
-    slots += [("?", PRESUMED_UP), ("?", "monitor: reports no outage")]
+    slots = [("u", STILL_UP), ("d", STILL_UP), ("?", STILL_UP), ("?", PRESUMED_UP)]
+    slots += [("?", STILL_UP), ("?", "monitor: reports no outage")]
     for minute, (letter, error) in enumerate(slots):
         slot = T0 + minute * MINUTE
-        for check, text in (("icmp", RECOVERED), ("tcp:443", error)):
+        for check, text in (("icmp", PRESUMED_UP), ("tcp:443", error)):
             story.vote(minute, letter, check=check)
             story.record(result(slot, "unknown", "gva", check, text), slot + SECOND)
     assert story.changes() == [(0, "up"), (1, "down"), (2, "unmeasured"), (3, "up"), (5, "unmeasured")]
