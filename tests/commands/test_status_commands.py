@@ -125,14 +125,10 @@ def test_an_incident_is_shown_without_its_impact() -> None:
         "incident resolve i --text x",
         "incident list",
         "maintenance plan --title x --text x --from 2026-12-05T20:00:00Z --until 2026-12-05T21:00:00Z",
-        "maintenance change m --title x --text x --from 2026-12-05T20:00:00Z --until 2026-12-05T21:00:00Z",
-        "maintenance cancel m",
     ],
 )
 def test_new_fields_are_sent_only_when_they_are_used(command: str, monkeypatch: pytest.MonkeyPatch) -> None:
     def refuse(_: object, endpoint: object, *__: object, body: Any = None, **query: object) -> None:
-        if endpoint is GET_MAINTENANCE:
-            return
         sent = (body or {}) | query
         new = ("notify_customers", "notify_subscribers", "targets", "withdrawn")
         raise OperatorError(str([sent.get(field) for field in new]))
@@ -144,11 +140,15 @@ def test_new_fields_are_sent_only_when_they_are_used(command: str, monkeypatch: 
         assert refusal(command, "--notify-customers") == "[True, None, None, None]"
 
 
-def test_a_command_says_when_customers_stop_hearing_of_maintenance(monkeypatch: pytest.MonkeyPatch) -> None:
-    def answer(_: object, endpoint: object, *__: object, **query: object) -> Mock:
-        tells = endpoint is GET_MAINTENANCE or query["notify_customers"]
-        return Mock(notify_customers=tells, components=[], targets=[], title={}, text={})
+@pytest.mark.parametrize("command", ["change m --until 2026-12-05T21:00:00Z", "cancel m", "restore m"])
+def test_maintenance_keeps_its_audience_unless_an_option_is_given(command, monkeypatch):
+    def refuse(_, endpoint, *__, body=None, **query):
+        if endpoint is GET_MAINTENANCE:
+            return Mock(notify_customers=True, notify_subscribers=False)
+        sent = (body or {}) | query
+        raise OperatorError(str([sent["notify_customers"], sent["notify_subscribers"]]))
 
-    monkeypatch.setattr(type(STATUS), "call", answer)
-    assert "no news of it without --notify-customers" in run("maintenance cancel m").stderr
-    assert run("maintenance cancel m --notify-customers").stderr == ""
+    monkeypatch.setattr(type(STATUS), "call", refuse)
+    assert refusal(f"maintenance {command}") == "[True, False]"
+    assert refusal(f"maintenance {command} --no-notify") == "[None, False]"
+    assert refusal(f"maintenance {command} --notify-customers") == "[True, None]"
