@@ -12,6 +12,7 @@ from garant.client import STATUS
 from garant.client.status.maintenance import LIST_MAINTENANCE
 from garant.events.codec import decode_entry_with_event
 from garant.time import HOUR, MINUTE, format_instant
+from services.sla.figures.measured_outages import maintenance_spans
 from shared.calendar import local_date
 from tests.console.console import open_form
 from tests.outage_histories import views
@@ -34,7 +35,7 @@ class History:
         self.it, self.rng, self.log = installation, Random(seed), []
         self.down, self.removed, self.once_removed, self.widened = set(), set(), set(), set()
         self.public, self.favourite = {"shop", "api"}, self.rng.choice(["shop", "shop", "own"])
-        self.planned, self.detours, self.incidents = {}, {}, {}
+        self.planned, self.detours, self.incidents, self.failed_at = {}, {}, {}, {}
         self.undone = set()
         """The offsets of the journal's entries that make or reverse a change."""
 
@@ -60,6 +61,7 @@ class History:
 
     def fail_or_recover(self, target):
         self.down ^= {target}
+        self.failed_at[target] = self.it.clock()
         self.it.record(state(self.it.clock(), "down" if target in self.down else "up", target))
         self.wait(target, 7 * MINUTE)
 
@@ -201,12 +203,21 @@ class History:
             self.planned[one.maintenance][0] == target and one.shown_phase == "running"
             for one in listed.values()
         )
-        assert console.state == ("up" if target not in self.down else "maintenance" if is_planned else "down")
+        assert console.state == (self._judge_downtime(target) if target in self.down else "up")
         if target in self.public:  # the public API also shows maintenance during which the target stays up
-            expected = console._replace(state="maintenance") if is_planned else console
+            expected = (
+                console._replace(state="maintenance") if is_planned and console.state == "up" else console
+            )
             assert views.read_component(it, target, page) == expected
         if target not in self.once_removed:  # otherwise the customer did not have it on some days
             assert views.read_portal(it, target) == console
+
+    def _judge_downtime(self, target):
+        """Downtime is maintenance if it began in one, and until five minutes after that has ended."""
+        spans = maintenance_spans(self.it.projection.state.targets[target].timeline)
+        since, now = self.failed_at[target], self.it.clock()
+        is_planned = any(start <= since < end and now < end + 5 * MINUTE for start, end in spans)
+        return "maintenance" if is_planned else "down"
 
     def check_reversals(self):
         """Asserts that the month would close as it would without the changes that were reversed."""

@@ -50,6 +50,7 @@ class OwnMaintenance(Figures):
 class OwnIncidents(Figures):
     incidents: list[OwnIncident] = Field(description="The customer's incidents, the newest first")
     maintenance: list[OwnMaintenance] = Field(description="Ongoing and upcoming maintenance, earliest first")
+    planned_down: list[str] = Field(default=[], description="The targets that are down only for maintenance")
 
 
 LIST_OWN_INCIDENTS = Endpoint("GET", "/portal/accounts/{account}/incidents", OwnIncidents)

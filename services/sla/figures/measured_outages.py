@@ -20,7 +20,7 @@ from services.sla.projections.measures.spans import merge_overlaps
 from services.sla.projections.measures.timeline import NEVER, Timeline, TimelineState, spans_between
 
 AFTER_MAINTENANCE_MS = 5 * MINUTE
-"""The grace time after maintenance ends. It takes a few probes to confirm that a target is up again."""
+"""The least grace time after maintenance ends. It takes a few probes to confirm that a target is up again."""
 LONGEST_GAP_MS = 3 * DAY
 """A target that is unmeasured for longer is no longer monitored, and its outage ends where its data ends."""
 _DOWN = (TimelineState.DOWN, TimelineState.NO_DATA_SINCE_DOWN)
@@ -30,7 +30,8 @@ _WORST_FIRST: tuple[PlannedDowntime | None, ...] = (None, "overrun", "within")
 class MeasuredOutage(Struct, frozen=True):
     """An outage, which lasts while `ends_at` is None. `down_spans` is the time that counts as down, and
     `gaps` the time without data. A gap that the terms bridge is in both. `maintenance` is set if the outage
-    began in a maintenance. `is_abandoned` means that it ended because the monitoring did."""
+    began in a maintenance. `is_abandoned` means that it ended because the monitoring did. `unplanned_from` is
+    its start, or the end of the grace time if it overran a maintenance, or else NEVER."""
 
     starts_at: int
     ends_at: int | None
@@ -38,6 +39,7 @@ class MeasuredOutage(Struct, frozen=True):
     gaps: list[DownSpan]
     maintenance: PlannedDowntime | None = None
     is_abandoned: bool = False
+    unplanned_from: int = NEVER
 
     @property
     def down_ms(self) -> int:
@@ -49,10 +51,16 @@ class MeasuredOutage(Struct, frozen=True):
 
 
 def list_outages(
-    line: Timeline, start: int, end: int, bridge_ms: Callable[[int], int], is_final: bool = False
+    line: Timeline,
+    start: int,
+    end: int,
+    bridge_ms: Callable[[int], int],
+    is_final: bool = False,
+    grace_ms: Callable[[int], int] = lambda _: AFTER_MAINTENANCE_MS,
 ) -> list[MeasuredOutage]:
     """The target's outages from `start` to `end` (usually now), the oldest first. `bridge_ms` is as for
-    `spans_between`. `is_final` means that no more data will come, so that no outage lasts."""
+    `spans_between`. `is_final` means that no more data will come, so that no outage lasts. `grace_ms`
+    returns the grace time after a maintenance, given its end."""
     if line.changed_at and line.through <= line.changed_at[-1]:
         line = replace(line, through=line.changed_at[-1] + 1)  # or the newest state would cover no time
     runs: list[list[DownSpan]] = []
@@ -77,10 +85,14 @@ def list_outages(
     for index, down in enumerate(runs):
         starts_at, ends_at = down[0][0], down[-1][1] if index in abandoned else recovered_at.get(index)
         maintenance: PlannedDowntime | None = None
+        since = starts_at
         for _, until in _overlapping(planned, starts_at, starts_at + 1):
-            maintenance = "within" if (ends_at or end) < until + AFTER_MAINTENANCE_MS else "overrun"
+            since = until + grace_ms(until)
+            maintenance, since = ("within", NEVER) if (ends_at or end) < since else ("overrun", since)
         own_gaps = clip(_overlapping(gaps, starts_at, ends_at or end), starts_at, ends_at or end)
-        outages.append(MeasuredOutage(starts_at, ends_at, down, own_gaps, maintenance, index in abandoned))
+        outages.append(
+            MeasuredOutage(starts_at, ends_at, down, own_gaps, maintenance, index in abandoned, since)
+        )
     return outages
 
 

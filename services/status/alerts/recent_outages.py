@@ -62,7 +62,7 @@ def find_recent_outages(
             failure = history.last_failure
             failed = failure.because if failure and failure.at >= outages[-1].starts_at else ()
             last, name = outages[-1], name_of_target(state, target) or target
-            covering = None if last.ends_at else find_covering_maintenance(line, last.starts_at, now)
+            covering = None if last.ends_at else find_covering_maintenance(history, last, now)
             overrun = covering if covering and covering.overrunning else None
             yield TargetOutages(target, name, outages, failed, maintenance_spans(line), overrun)
 

@@ -94,7 +94,7 @@ def _find_change(target: TargetOutages, alerted: TargetAlerted, now: int) -> _Ch
 
 def _has_outlasted(target: TargetOutages, outage: MeasuredOutage, alerted: TargetAlerted, now: int) -> bool:
     """Whether staff were told that maintenance covers the outage, but the outage has lasted longer."""
-    if alerted.maintenance_until is None or outage.ends_at is not None:
+    if alerted.maintenance_until is None or outage.ends_at is not None or outage.maintenance == "within":
         return False
     return _maintenance_until(target, outage.starts_at, now - AFTER_MAINTENANCE_MS) is None
 

@@ -150,7 +150,7 @@ def refresh(history: ComponentHistory, terms: TermsVersions, now: PageTime) -> s
         measured = [
             outage
             for target, line in zip(history.targets, counted, strict=True)
-            for outage in list_outages(line, start, until, view.bridge_ms, target.is_gone)
+            for outage in list_outages(line, start, until, view.bridge_ms, target.is_gone, target.grace_ms)
         ]
         spans = without_short_gaps(spans, history.targets)
         # A gap that has just begun may still turn out to be short.
@@ -159,7 +159,8 @@ def refresh(history: ComponentHistory, terms: TermsVersions, now: PageTime) -> s
             and spans[-1][2] is Condition.UNMEASURED
             and now.counted_until - spans[-1][0] <= SHORT_GAP_MS
         )
-        listed = spans[:-1] if is_new_gap else spans
+        # The last condition goes on, so planned downtime can become an outage without a new report.
+        listed = spans[:-1] + [(at, NEVER, last) for at, _, last in spans[-1:] if not is_new_gap]
         found = condition_changes(history.config.id, listed, now.shown_from, history.targets, measured)
         changes = _by_month(found, now.zone)
         outages = component_outages(history.config.id, availabilities, history.targets, measured)

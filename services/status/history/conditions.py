@@ -128,9 +128,9 @@ def _mark_planned(
     spans: Sequence[ConditionSpan], outages: Sequence[MeasuredOutage]
 ) -> Iterator[tuple[int, Condition, bool]]:
     """Yields the start, condition and `ConditionChange.planned` of each span. Planned downtime is split where
-    another target has an outage, because subscribers must hear of that outage."""
+    it overruns or another target has an outage, because subscribers must hear of that outage."""
     unplanned = merge_overlaps(
-        (one.starts_at, one.ends_at or NEVER) for one in outages if not one.maintenance
+        (one.unplanned_from, one.ends_at or NEVER) for one in outages if one.maintenance != "within"
     )
     edges = [at for span in unplanned for at in span]
     any_planned, planned = any(one.maintenance for one in outages), False

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
+from itertools import groupby
 
 from msgspec.structs import replace
 
@@ -23,33 +24,38 @@ from shared.terms.versions import TermsVersions
 NO_TEXT = MaintenanceText({}, {}, NEVER)
 
 
-def find_announced(targets: Mapping[str, TargetHistory]) -> dict[str, dict[str, TargetHistory]]:
-    """The targets for which each maintenance was announced, by the maintenance id that the events use."""
+def find_announced(
+    targets: Mapping[str, TargetHistory], only: str | None = None
+) -> dict[str, dict[str, TargetHistory]]:
+    """The targets for which each maintenance, or `only` one, was announced, by the id that the events use."""
     announced: dict[str, dict[str, TargetHistory]] = {}
     for target, history in targets.items():
-        for name in history.timeline.maintenance:
+        own = history.timeline.maintenance
+        for name in own if only is None else own.keys() & {only}:
             announced.setdefault(name, {})[target] = history
     return announced
 
 
 def planned_maintenance(
     config: PageConfig,
-    targets: Mapping[str, TargetHistory],
+    targets: Mapping[str, Mapping[str, TargetHistory]],
     now: int,
     terms: TermsVersions,
     texts: Mapping[str, MaintenanceText],
     choose: Callable[[Scope], Iterable[str]] = lambda scope: scope.targets,
 ) -> dict[str, MaintenanceWindow]:
-    """Every maintenance of `targets`, newest first, with its phase at `now` (ms). The result and `texts` are
-    keyed by the maintenance id that the events use. If the times differ between targets, the entry shows the
+    """Every maintenance, newest first, with its phase at `now` (ms). The result and `texts` are keyed like
+    `targets`, which comes from `find_announced`. If the times differ between targets, the entry shows the
     first start, the last end, and the time of the latest announcement. Only the targets that `choose` takes
     from a maintenance's scope count, and a maintenance without any is left out."""
     found = {}
-    for name, announced in find_announced(targets).items():
+    for name, announced in targets.items():
         text = texts.get(name, NO_TEXT)
         scope = complete_maintenance(config, text.scope, announced)
-        if histories := [announced[target] for target in sorted(choose(scope)) if target in announced]:
-            parts = [one.timeline.maintenance[name] for one in histories]
+        chosen = set(choose(scope))
+        if histories := [one for target, one in announced.items() if target in chosen]:
+            # Thousands of targets usually have the same times, which need to be combined only once.
+            parts = [part for part, _ in groupby(one.timeline.maintenance[name] for one in histories)]
             announced_at = max(one.announced_at[name] for one in histories)
             window = combine_parts(name, parts, tuple(scope.components), announced_at, now, terms, text)
             window = replace(window, scope=scope, resumed=any(name in one.resumed for one in histories))
@@ -69,7 +75,7 @@ def combine_parts(
     """The maintenance `name` at `now` (ms), from its `parts`: its times for each target."""
     starts_at = min(part.starts_at for part in parts)
     taking_place = [part for part in parts if not _is_cancelled(part)]
-    ends_at = max((part.in_force_until for part in taking_place), default=parts[0].ends_at)
+    ends_at = max((part.in_force_until for part in taking_place), default=max(x.ends_at for x in parts))
     if not taking_place:
         phase = Phase.CANCELLED
     elif now < starts_at:

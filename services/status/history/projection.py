@@ -38,7 +38,7 @@ from services.sla.projections.measures.timeline import NEVER, Timeline, extend_o
 from services.status.alert_state.ticket_events import UrgentTicket, note_ticket
 from services.status.history.component_history import ComponentHistory, page_time, refresh
 from services.status.history.figures import decides_credits, first_month_needed
-from services.status.history.maintenance import planned_maintenance
+from services.status.history.maintenance import find_announced, planned_maintenance
 from services.status.history.target_history import (
     EventOfOneTarget,
     TargetHistory,
@@ -506,9 +506,17 @@ class PageProjection:
         now_ms: int,
         texts: Mapping[str, MaintenanceText] = _NO_TEXTS,
         choose: Callable[[Scope], Iterable[str]] = lambda scope: scope.targets,
+        only: str | None = None,
     ) -> dict[str, MaintenanceWindow]:
-        """Every maintenance by the id in its events, the newest first. See the function of this name."""
-        return planned_maintenance(self.config, self.state.targets, now_ms, self.state.terms, texts, choose)
+        """Every maintenance, or `only` one, by the id in its events. See the function of this name."""
+        announced = find_announced(self.state.targets, only)
+        return planned_maintenance(self.config, announced, now_ms, self.state.terms, texts, choose)
+
+    def private_maintenance(
+        self, now_ms: int, texts: Mapping[str, MaintenanceText]
+    ) -> list[MaintenanceWindow]:
+        """Each maintenance with hidden targets, over all its targets. The page follows the public ones."""
+        return [*self.planned_maintenance(now_ms, texts, lambda one: one.hidden and one.targets).values()]
 
     def _consumed_until(self) -> int | None:
         if self.consumed_until is None:

@@ -22,6 +22,8 @@ from garant.events import (
     RequestsCounted,
     TargetStateChanged,
 )
+from garant.time import HOUR
+from services.sla.figures.measured_outages import AFTER_MAINTENANCE_MS
 from services.sla.projections.measures.exclusions import ExclusionEvent, check_exclusion, record_exclusion
 from services.sla.projections.measures.failed_requests import add_count, check_count
 from services.sla.projections.measures.timeline import (
@@ -99,6 +101,13 @@ class TargetHistory(Struct):
     def is_gone(self) -> bool:
         """Whether the target was removed and its probes have stopped, so that it will not be seen up."""
         return self.is_removed and self.timeline.states[-1:] == ["unmeasured"]
+
+    def grace_ms(self, ends_at: int) -> int:
+        """How long the target may seem down after a maintenance that `ends_at`. A recovery waits for the next
+        probe and then for its confirmation, so it can take twice as long as confirming the outage did."""
+        index = bisect_left(self.timeline.changed_at, ends_at) - 1
+        took_ms = self.confirmed_at[index] - self.timeline.changed_at[index] if index >= 0 else 0
+        return min(max(AFTER_MAINTENANCE_MS, 2 * took_ms), HOUR)
 
 
 def apply_event(history: TargetHistory, event: EventOfOneTarget) -> int:

@@ -10,14 +10,9 @@ from msgspec.structs import replace
 
 from garant.client.status.maintenance import Phase
 from garant.time import HOUR, MINUTE
-from services.sla.figures.measured_outages import (
-    AFTER_MAINTENANCE_MS,
-    MeasuredOutage,
-    list_outages,
-    maintenance_spans,
-)
+from services.sla.figures.measured_outages import MeasuredOutage, list_outages, maintenance_spans
 from services.sla.figures.present_timelines import lasting_until
-from services.sla.projections.measures.timeline import NEVER, Timeline
+from services.sla.projections.measures.timeline import NEVER
 from services.status.history.target_history import TargetHistory
 from services.status.site.model import MaintenanceWindow
 from shared.calendar import local_date
@@ -52,47 +47,52 @@ def outages_since(
         return terms.bridge_hours(local_date(at, terms.zone)) * HOUR if terms else 0
 
     end = max(now, min(line.observed_until + 1, now + _CLOCK_ERROR_MS))
-    outages = list_outages(line, start, end, bridge_ms, history.is_gone)
+    outages = list_outages(line, start, end, bridge_ms, history.is_gone, history.grace_ms)
     return [one for one in outages if (one.ends_at or NEVER) > since]
 
 
-def find_covering_maintenance(line: Timeline, down_since: int, now: int) -> CoveringMaintenance | None:
-    """The last maintenance that a target has been in since it went down, if it was not seen up since."""
+def find_covering_maintenance(
+    history: TargetHistory, outage: MeasuredOutage, now: int
+) -> CoveringMaintenance | None:
+    """The last maintenance that a target has been in during its ongoing `outage`, if the outage is planned or
+    makes that maintenance overrun. A maintenance does not explain an outage that began before it."""
     begun = [
         (end, name)
-        for name, one in line.maintenance.items()
+        for name, one in history.timeline.maintenance.items()
         for start, end in one.spans
-        if start <= now and down_since < end
+        if start <= now and outage.starts_at < end
     ]
     if not begun:
         return None
     ends_at, name = max(begun)
-    return CoveringMaintenance(name, ends_at, now >= ends_at + AFTER_MAINTENANCE_MS)
+    overrunning = now >= ends_at + history.grace_ms(ends_at)
+    is_planned = outage.maintenance == "within"
+    return CoveringMaintenance(name, ends_at, overrunning) if overrunning or is_planned else None
 
 
 def is_planned_downtime(targets: Iterable[TargetHistory], now: int) -> bool:
-    """Whether any of the targets is down, and each one that is down is in a maintenance or its grace time."""
-    covering = [
-        find_covering_maintenance(one.timeline, outage.starts_at, now)
+    """Whether any of the targets is down, and each such outage began in a maintenance and has not overrun."""
+    kinds = {
+        outage.maintenance
         for one in targets
         if one.timeline.states[-1:] == ["down"]
-        for outage in outages_since(one, now, now)
-    ]
-    return bool(covering) and all(one and not one.overrunning for one in covering)
+        for outage in outages_since(one, now, now, corrected=True)
+    }
+    return kinds == {"within"}
 
 
 def find_recovery(history: TargetHistory, maintenance: str, now: int) -> int:
     """When a target that was down at the end of `maintenance` was seen up again, or NEVER if it was not yet.
     Returns 0 if it was not down then, or if another maintenance went on."""
     line = history.timeline
-    for _, end in line.maintenance[maintenance].spans[-1:]:
-        index = bisect_left(line.changed_at, end)
-        if end <= now and index and line.states[index - 1] != "up":
-            if any(since <= end < until for since, until in maintenance_spans(line)):
-                return 0
-            outages = outages_since(history, end - 1, now)
-            return next((one.ends_at or NEVER for one in outages if one.starts_at < end), 0)
-    return 0
+    part = line.maintenance[maintenance]
+    index = bisect_left(line.changed_at, end := part.in_force_until)
+    if not index or line.states[index - 1] == "up" or not part.starts_at < end <= now:
+        return 0
+    if any(since <= end < until for since, until in maintenance_spans(line)):
+        return 0
+    outages = outages_since(history, end - 1, now)
+    return next((one.ends_at or NEVER for one in outages if one.starts_at < end), 0)
 
 
 def mark_overrun(
@@ -101,7 +101,11 @@ def mark_overrun(
     """Adds to the window of a maintenance that has ended whether its `targets` are back up."""
     if window.phase is not Phase.DONE:
         return window
-    recovered_at = max(find_recovery(one, maintenance, now) for one in targets)
+    recovered_at, overruns_at = 0, NEVER
+    for one in targets:
+        if up_at := find_recovery(one, maintenance, now):
+            recovered_at, due_at = max(recovered_at, up_at), window.ends_at + one.grace_ms(window.ends_at)
+            overruns_at = min(overruns_at, due_at if due_at <= up_at else NEVER)
     if recovered_at < NEVER:
-        return replace(window, recovered_at=recovered_at)
-    return replace(window, awaits_recovery=True, overrunning=now >= window.ends_at + AFTER_MAINTENANCE_MS)
+        return replace(window, recovered_at=recovered_at, overruns_at=overruns_at)
+    return replace(window, awaits_recovery=True, overrunning=now >= overruns_at, overruns_at=overruns_at)

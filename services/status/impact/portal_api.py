@@ -21,7 +21,7 @@ from services.sla.projections.measures.subscriptions import all_targets
 from services.sla.projections.measures.timeline import NEVER
 from services.status.history.maintenance import NO_TEXT, find_announced, planned_maintenance
 from services.status.history.projection import PageProjection
-from services.status.history.target_outages import find_recovery
+from services.status.history.target_outages import find_recovery, is_planned_downtime
 from services.status.impact.outages import find_outages
 from services.status.incidents.customers import affected_targets, incident_targets, local_dates, used_targets
 from services.status.site.model import Incident, PostMortem, Update, in_every_language
@@ -162,8 +162,8 @@ def own_incident_routes(
                 )
             }:
                 histories[target] = replace(history, timeline=replace(history.timeline, maintenance=coming))
-        windows = planned_maintenance(projection.config, histories, now, state.terms, texts)
         own_targets = find_announced(histories)
+        windows = planned_maintenance(projection.config, own_targets, now, state.terms, texts)
         for name, window in reversed(windows.items()):
             if window.phase in (Phase.ANNOUNCED, Phase.RUNNING) or window.awaits_recovery:
                 yield OwnMaintenance(
@@ -194,7 +194,17 @@ def own_incident_routes(
                 if own := await describe(brief, customer, language):
                     incidents.append(own)
         incidents.sort(key=lambda own: -own.opened_at)
-        return OwnIncidents(incidents=incidents, maintenance=[*list_maintenance(customer, language, clock())])
+        now, histories = clock(), projection.state.targets
+        used = sorted(histories.keys() & customer.all_targets)
+        return OwnIncidents(
+            incidents=incidents,
+            maintenance=[*list_maintenance(customer, language, now)],
+            planned_down=[
+                one
+                for one in used
+                if is_planned_downtime([histories[one]], now) and customer.uses(one, now, now, {})
+            ],
+        )
 
     @routes.get("/accounts/{account}/incidents/{incident}")
     async def show_own_incident(

@@ -52,14 +52,14 @@ def maintenance_routes(
     """The routes for maintenance. They are coroutines, because the projection belongs to the event loop."""
     routes = APIRouter(tags=["maintenance"])
 
-    def windows() -> dict[str, MaintenanceWindow]:
-        return projection.planned_maintenance(clock(), written.texts.maintenance)
+    def windows(only: str | None = None) -> dict[str, MaintenanceWindow]:
+        return projection.planned_maintenance(clock(), written.texts.maintenance, only=only)
 
     def text_of(maintenance: str) -> MaintenanceText:
         return written.texts.maintenance.get(maintenance, NO_TEXT)
 
     def find(maintenance: str) -> MaintenanceWindow:
-        window = windows().get(maintenance)
+        window = windows(maintenance).get(maintenance)
         if window is None:
             raise NotFound(f"no maintenance {maintenance}; `garant maintenance list` lists them")
         return window

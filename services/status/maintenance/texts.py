@@ -8,7 +8,7 @@ from typing import Any
 
 from msgspec import convert, to_builtins
 from msgspec.structs import replace
-from sqlalchemy import Connection, Row, insert, select
+from sqlalchemy import Connection, Row, Text, cast, func, insert, select
 
 from garant.client.status.maintenance import Action
 from services.status.history.maintenance import NO_TEXT
@@ -19,6 +19,9 @@ from services.status.subscribers.posts import find_audience
 from services.status.tables import maintenance_changes, maintenance_scopes
 from shared.database import upsert
 from shared.requests.status.page import MaintenancePlan, Post
+
+ScopeCache = dict[str, tuple[int, Scope]]
+"""The scopes read so far, each with its stored length. A scope only grows, so each change lengthens it."""
 
 
 def plan_maintenance(
@@ -43,10 +46,14 @@ def store_scope(connection: Connection, maintenance: str, scope: Scope) -> None:
     upsert(connection, maintenance_scopes, {"maintenance": maintenance, "scope": to_builtins(scope)})
 
 
-def read_scopes(connection: Connection) -> dict[str, Scope]:
-    """What each maintenance concerns, by its id."""
-    rows = connection.execute(select(maintenance_scopes))
-    return {row.maintenance: convert(row.scope, Scope) for row in rows}
+def read_scopes(connection: Connection, cache: ScopeCache | None = None) -> dict[str, Scope]:
+    """What each maintenance concerns, by its id. Scopes that are up to date in `cache` are not read."""
+    c, cache = maintenance_scopes.c, {} if cache is None else cache
+    sizes = dict(connection.execute(select(c.maintenance, func.length(cast(c.scope, Text)))).all())
+    if changed := [name for name, size in sizes.items() if name not in cache or cache[name][0] != size]:
+        for name, scope in connection.execute(select(maintenance_scopes).where(c.maintenance.in_(changed))):
+            cache[name] = sizes[name], convert(scope, Scope)
+    return {name: cache[name][1] for name in sizes}
 
 
 def _find_unchanged(connection: Connection, digest: str) -> Row[Any] | None:
@@ -75,7 +82,9 @@ def store_change(
     connection.execute(insert(maintenance_changes).values(**change))
 
 
-def read_maintenance_texts(connection: Connection, since_ms: int) -> dict[str, MaintenanceText]:
+def read_maintenance_texts(
+    connection: Connection, since_ms: int, cache: ScopeCache | None = None
+) -> dict[str, MaintenanceText]:
     """The scope of every maintenance by its id, with its texts if it ends at `since_ms` or later."""
     c = maintenance_changes.c
     texts: dict[str, MaintenanceText] = {}
@@ -84,7 +93,7 @@ def read_maintenance_texts(connection: Connection, since_ms: int) -> dict[str, M
         known = texts.setdefault(row.maintenance, MaintenanceText(row.title, row.text, row.at))
         if (known.title, known.text) != (row.title, row.text):
             texts[row.maintenance] = MaintenanceText(row.title, row.text, known.announced_at, row.at)
-    for name, scope in read_scopes(connection).items():
+    for name, scope in read_scopes(connection, cache).items():
         texts[name] = replace(texts.get(name, NO_TEXT), scope=scope)
     return texts
 

@@ -112,7 +112,9 @@ class SiteFiles:
                 # the emails about the incident link to its page
                 is_new = site.written_at - changed_at < MINUTE
                 yield from self._pages(folder, "incident.html", shows, is_new, incident=incident, entry=entry)
-        yield from self._pages("subscribe/", "subscribe.html", (self._names, site.groups), urgent=False)
+        yield from self._pages(
+            "subscribe/", "subscribe.html", (self._names, site.groups), urgent=False, refused_email=""
+        )
         missing = (locale.text("missing_title"), [locale.text("missing_text")])
         render = partial(self._renderer.message, site, default, *missing)
         yield PageFile("404.html", (self._frame, default), render, default)

@@ -22,7 +22,7 @@ from garant.client.status.maintenance import Phase, PlannedDowntime, ShownPhase,
 from garant.client.status.targets import Condition
 from garant.client.support.profile import Brand
 from garant.time import MINUTE
-from services.sla.figures.measured_outages import AFTER_MAINTENANCE_MS
+from services.sla.projections.measures.timeline import NEVER
 from services.sla.projections.promises.uptime import format_percent
 from shared.calendar import local_date, month_of
 from shared.terms.rules import measured_time
@@ -170,7 +170,7 @@ class ConditionChange(Struct, frozen=True):
 
     `id` is stable. `confirmed_at` is when the change became certain. `corrected` means that the change comes
     from a correction by staff, and `imported` that it comes from a former monitor. `planned` means that
-    the downtime which the change begins or follows began in a maintenance.
+    the downtime which the change begins or follows began in a maintenance and has not overrun it.
     """
 
     id: str
@@ -336,6 +336,8 @@ class MaintenanceWindow(Struct, frozen=True):
     """If only a part of the maintenance is excluded: the other parts (ms), in which downtime counts."""
     resumed: bool = False
     """Whether the maintenance was announced again after it had been cancelled or had ended."""
+    overruns_at: int = NEVER
+    """The end of the first grace time that a target has outlasted, or will unless it recovers (ms)."""
 
     @property
     def shown_phase(self) -> ShownPhase:
@@ -344,10 +346,9 @@ class MaintenanceWindow(Struct, frozen=True):
     @property
     def phase_since(self) -> int:
         """When `shown_phase` began (ms), or 0 if the maintenance is only announced or was cancelled."""
-        overruns_at, done_at = self.ends_at + AFTER_MAINTENANCE_MS, max(self.ends_at, self.recovered_at)
-        return {"running": self.starts_at, "overrunning": overruns_at, "done": done_at}.get(
-            self.shown_phase, 0
-        )
+        done_at = max(self.ends_at, self.recovered_at)
+        times = {"running": self.starts_at, "overrunning": self.overruns_at, "done": done_at}
+        return times.get(self.shown_phase, 0)
 
     @property
     def changed_at(self) -> int:

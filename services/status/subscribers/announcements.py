@@ -10,7 +10,6 @@ from datetime import timedelta
 from msgspec import Struct
 
 from garant.client.status.targets import Condition
-from services.sla.figures.measured_outages import AFTER_MAINTENANCE_MS
 from services.status.site.model import (
     DAYS,
     MONTHS,
@@ -89,9 +88,7 @@ def find_announcements(site: Site, since: int) -> Iterator[Announcement]:
             # Moving a maintenance changes `announced_at`, so it gets a new key and is announced again.
             # A maintenance that was resumed can also end or be cancelled again.
             version = f"/{one.announced_at}" if phase in _CURRENT or one.resumed else ""
-            # An overrun that is reported late follows a "done", so its own end needs another key.
-            if one.overrunning or one.recovered_at > one.ends_at + AFTER_MAINTENANCE_MS:
-                version = f"/{one.ends_at}"
+            version = f"/{one.ends_at}" if one.overrunning else version
             yield Announcement(f"maintenance/{one.id}/{phase}{version}", at, one.components, one)
     for component in site.components.values():
         for correction in component.corrections:
@@ -118,6 +115,10 @@ def differs_from_last_known(site: Site, change: ConditionChange, changes: UpsAnd
     repeatedly, pass the result of `find_ups_and_downs` as `changes`."""
     own = (changes or find_ups_and_downs(site)).get(change.component, ())
     index = bisect_left(own, change.at, key=lambda one: one.at)
+    if change.before is change.condition and own and own[-1].at > change.at:
+        return (
+            False  # downtime was relabelled after it had ended, and a webhook would take it for a new outage
+        )
     return (own[index - 1].state if index else "up") != change.state
 
 

@@ -22,7 +22,7 @@ from services.status.site.model import Incident, MaintenanceWindow, PostedUpdate
 from services.status.site.scope import complete_incident
 from services.status.subscribers.announcements import Announcement, announce_updates, find_announcements
 from services.status.subscribers.notifications import change_body, clip_names, mark_recovered
-from services.status.subscribers.posts import read_audience
+from services.status.subscribers.posts import mark_overrun_end, read_audience
 from services.status.tables import announced, notifications
 from shared.database import insert_missing
 from shared.database.queues import setting_aside
@@ -111,28 +111,33 @@ def find_customer_posts(
     site: Site, private: Sequence[Incident | MaintenanceWindow], found: Sequence[Announcement], since: int
 ) -> dict[str, Announcement]:
     """Returns the posts that may be due to customers, keyed as in the table `announced`. Maintenance posts
-    come from `found`, the subscribers' news, and from the `private` news after `since` (ms). Incident updates
-    with `notify_customers` count however old, because staff have asked for them to be sent."""
+    come from the `private` news after `since` (ms), or else from `found`, the subscribers' news. Incident
+    updates with `notify_customers` count however old, because staff have asked for them to be sent."""
     incidents = [one for one in private if isinstance(one, Incident)]
     windows = tuple(one for one in private if isinstance(one, MaintenanceWindow))
     unlisted = replace(site, components={}, changes={}, incidents=(), maintenance=windows)
-    posts = {
-        f"{CUSTOMERS}/{news.key}": news
-        for news, update in announce_updates((*site.incidents, *incidents))
-        if update.notify_customers
-    }
-    for news in (*found, *find_announcements(unlisted, since)):
-        if isinstance(news.subject, MaintenanceWindow):
-            # A maintenance's targets arrive one by one, so the page may at first lack some components.
-            size = len(news.components) if news.subject.shown_phase in ("announced", "running") else 0
-            posts[f"{CUSTOMERS}/{news.key}/{size}"] = news
-    return posts
+    ids = {one.id for one in windows}
+    posts = [news for news, one in announce_updates((*site.incidents, *incidents)) if one.notify_customers]
+    posts += [
+        one for one in found if isinstance(one.subject, MaintenanceWindow) and one.subject.id not in ids
+    ]
+    return {_name_post(news): news for news in (*posts, *find_announcements(unlisted, since))}
+
+
+def _name_post(news: Announcement) -> str:
+    """The key of a post to customers in the table `announced`."""
+    if not isinstance(news.subject, MaintenanceWindow):
+        return f"{CUSTOMERS}/{news.key}"
+    # A maintenance's targets arrive one by one, so the page may at first lack some components.
+    size = len(news.components) if news.subject.shown_phase in ("announced", "running") else 0
+    return f"{CUSTOMERS}/{news.key}/{size}"
 
 
 def queue_customer_posts(
-    connection: Connection, site: Site, posts: dict[str, Announcement], find: FindParts, now: int
+    connection: Connection, site: Site, due: Sequence[Announcement], find: FindParts, now: int
 ) -> None:
     """Records the posts as announced, and appends the new ones to the queue for customers."""
+    posts = {_name_post(one): one for one in (mark_overrun_end(connection, x, f"{CUSTOMERS}/") for x in due)}
     new = set(insert_missing(connection, announced, [{"key": key, "at": now} for key in posts]))
     last = connection.scalar(select(func.max(notifications.c.due_at)).filter_by(recipient=CUSTOMERS))
     fresh = (news for key, news in posts.items() if key in new)

@@ -36,7 +36,7 @@ from services.status.subscribers.announcements import (
 from services.status.subscribers.customer_posts import FindParts, find_customer_posts, queue_customer_posts
 from services.status.subscribers.notifications import change_body
 from services.status.subscribers.paced_changes import PREFIX, STALE_MS, PacedMessage, find_messages
-from services.status.subscribers.posts import drop_withdrawn, read_audience
+from services.status.subscribers.posts import drop_withdrawn, mark_overrun_end, read_audience
 from services.status.subscribers.subscriptions import list_subscribers
 from services.status.subscribers.webhooks import queue_calls, queue_chat_message, rewrite_calls
 from services.status.tables import announced, notifications, subscribers, webhooks
@@ -55,8 +55,8 @@ _CHECK_EVERY_S = 1.0
 
 class Dispatcher:
     """Queues notifications for the news on the status page. The database records what has been announced, and
-    a cache saves the query if a page has no news. `private` returns the incidents and maintenance that are
-    on no page. `find_parts` looks up what a post affects. Without it, customers are not notified."""
+    a cache saves the query if a page has no news. `private` returns `PageWriter.private_posts`.
+    `find_parts` looks up what a post affects. Without it, customers are not notified."""
 
     def __init__(
         self,
@@ -78,7 +78,7 @@ class Dispatcher:
         """
         now = self._clock()
         found = list(find_announcements(site, now - STALE_MS))
-        keys = {*(one.key for one in found), *(f"component/{one}" for one in site.components)}
+        components = {f"component/{one}" for one in site.components}
         fresh: list[Announcement] = []
         changes = find_ups_and_downs(site)
         posts = find_customer_posts(site, self._private(), found, now - STALE_MS)
@@ -88,13 +88,15 @@ class Dispatcher:
             for news, update in announce_updates([incident])
             if incident.edited_at or update.edited_at
         }
-        seen = {*keys, *posts, *edits}
+        seen = {*(one.key for one in found), *components, *posts, *edits}
         # An incident update that has left the page may have been withdrawn.
         lacks_update = any("incident/" in key for key in self._known - seen)
         if seen - self._known or lacks_update or any(find_messages(site, changes, self._checkpoints, now)):
             with write_transaction(self._engine) as connection:
                 lock_name(connection, "announcements")
-                fresh = _note(connection, site, found, keys - self._known, changes, now)
+                found = [mark_overrun_end(connection, one) for one in found if one.key not in self._known]
+                keys = {one.key for one in found} | (components - self._known)
+                fresh = _note(connection, site, found, keys, changes, now)
                 checkpoints = read_checkpoints(connection)
                 # A component gets its checkpoint with its first new change, so its past is not announced.
                 changed = {
@@ -109,7 +111,7 @@ class Dispatcher:
                 write_checkpoints(connection, reached, now)
                 _queue(connection, site, fresh, messages, now)
                 if self._find_parts is not None:
-                    unseen = {key: news for key, news in posts.items() if key not in self._known}
+                    unseen = [news for key, news in posts.items() if key not in self._known]
                     queue_customer_posts(connection, site, unseen, self._find_parts, now)
                 rewrite_calls(connection, site, {news.key: news for news in edits.values()})
                 drop_withdrawn(connection, now)

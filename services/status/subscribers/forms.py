@@ -138,7 +138,9 @@ def build_forms(
             return answer(request, "bad_address", 422)
         if _first(fields, "website"):  # a hidden honeypot field that only bots fill in
             return answer(request, "requested")
-        components = _chosen_components(fields, page)
+        if (components := _chosen_components(fields, page)) == []:
+            html = renderer.page(page, language, "subscribe.html", None, refused_email=email)
+            return Response(html, 422, {"Content-Language": language}, "text/html")
 
         def make_body(token: str) -> dict[str, Any]:
             return confirm_body(page, language, f"{page.url}/{language}/confirm/{token}", components)
@@ -226,9 +228,10 @@ def _first(fields: Mapping[str, list[str]], name: str) -> str:
 
 
 def _chosen_components(fields: Mapping[str, list[str]], site: Site) -> list[str] | None:
-    """Returns the components chosen in the form, directly or by group. None means all components."""
+    """Returns the components chosen in the form, directly or by group, that are still on the page. None means
+    that nothing was chosen, and so all components."""
     chosen = set(fields.get("component", []))
     for group in site.groups:
         if group.id in fields.get("group", []):
             chosen.update(group.components)
-    return sorted(chosen & set(site.components)) or None
+    return sorted(chosen & set(site.components)) if chosen or "group" in fields else None

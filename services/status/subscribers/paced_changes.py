@@ -9,12 +9,13 @@ Each component has two checkpoints for this (times in ms):
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from itertools import dropwhile, groupby
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from garant.client.status.targets import Condition
 from garant.time import DAY, MINUTE
+from services.sla.projections.measures.timeline import NEVER
 from services.status.alert_state.checkpoints import (
     Checkpoints,
     Finding,
@@ -63,7 +64,7 @@ def find_messages(
     for id, component in site.components.items():
         if not isinstance(told := checkpoints.get(("component", id)), TargetAlerted):
             continue
-        change = _change_to_tell(_without_maintenance(ups_and_downs.get(id, ())), told.until, now)
+        change = _change_to_tell(_without_maintenance(site, ups_and_downs.get(id, ())), told.until, now)
         is_down, at = change is not None and change.condition is Condition.DOWN, change.at if change else 0
         is_new = change and at > told.until and _is_measured(change) and change.confirmed_at > now - STALE_MS
         # A correction or a late result can make an earlier message wrong. A lagging page must not.
@@ -89,10 +90,21 @@ def find_messages(
             previous = previous | dict.fromkeys(changes, number)
 
 
-def _without_maintenance(changes: Sequence[ConditionChange]) -> list[ConditionChange]:
-    """The changes without planned downtime and its end, of which the posts about the maintenance tell."""
-    runs = groupby((one for one in changes if one.state != "maintenance"), key=lambda one: one.condition)
-    return list(dropwhile(lambda one: one.planned, (next(run) for _, run in runs)))
+def _without_maintenance(site: Site, changes: Sequence[ConditionChange]) -> list[ConditionChange]:
+    """A component's changes without the downtime that the posts about a maintenance report: planned downtime,
+    and the overrun of a public maintenance. Downtime that outlasts such an overrun is an outage again."""
+    kept: list[ConditionChange] = []
+    for index, change in enumerate(changes):
+        at, id = change.at, change.component
+        if change.state == "down" and index and changes[index - 1].state == "maintenance":
+            overruns = (one for one in site.maintenance if one.overruns_at <= at and id in one.components)
+            at = max([at, *(one.recovered_at or NEVER for one in overruns)])
+        outages = site.components[id].outages
+        if at > change.at and not any(one.starts_at <= at < (one.ends_at or NEVER) for one in outages):
+            continue
+        if change.state not in ("maintenance", kept[-1].state if kept else "up"):
+            kept.append(change if at == change.at else replace(change, at=at, confirmed_at=at))
+    return kept
 
 
 def _change_to_tell(changes: Sequence[ConditionChange], told_until: int, now: int) -> ConditionChange | None:

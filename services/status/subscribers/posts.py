@@ -9,11 +9,13 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
+from msgspec.structs import replace
 from sqlalchemy import Connection, Row, delete, select
 
 from garant.time import MINUTE
 from services.status.history.conditions import public_id
-from services.status.site.model import Texts
+from services.status.site.model import MaintenanceWindow, Texts
+from services.status.subscribers.announcements import Announcement
 from services.status.tables import (
     announced,
     incident_updates,
@@ -44,6 +46,16 @@ def read_audience(connection: Connection, post: str) -> Post:
 def find_audience(changes: Sequence[Row[Any]]) -> Post:
     """Returns the audience chosen in a maintenance's latest change. `changes` are the newest first."""
     return Post.model_validate(changes[0], from_attributes=True) if changes else Post()
+
+
+def mark_overrun_end(connection: Connection, news: Announcement, prefix: str = "") -> Announcement:
+    """Gives a maintenance's "done" a key of its own if its overrun was announced, since an overrun that is
+    reported late follows an earlier "done". `prefix` begins the audience's keys in `announced`."""
+    if isinstance(window := news.subject, MaintenanceWindow) and window.shown_phase == "done":
+        overrun = f"{prefix}maintenance/{window.id}/overrunning/{window.ends_at}"
+        if connection.scalar(select(announced.c.key).where(announced.c.key.startswith(overrun))):
+            return replace(news, key=f"maintenance/{window.id}/done/{window.ends_at}")
+    return news
 
 
 def read_wording(connection: Connection, post: str) -> tuple[Texts, Texts] | None:

@@ -104,7 +104,7 @@ class TargetViews:
         view = TargetView(target, source, settings, configured, condition, since, as_of, results)
         if history and condition is Condition.DOWN:
             for outage in outages_since(history, now_ms, now_ms, state.terms, corrected=True)[-1:]:
-                maintenance = find_covering_maintenance(history.timeline, outage.starts_at, now_ms)
+                maintenance = find_covering_maintenance(history, outage, now_ms)
                 view = replace(view, since=outage.starts_at, outage=outage, maintenance=maintenance)
         return view
 

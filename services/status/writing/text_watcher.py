@@ -18,7 +18,7 @@ from garant.time import DAY
 from services.status import metrics
 from services.status.evidence.signer import list_public_keys
 from services.status.incidents.store import all_incidents_since
-from services.status.maintenance.texts import read_maintenance_texts
+from services.status.maintenance.texts import ScopeCache, read_maintenance_texts
 from services.status.site.model import Incident, MaintenanceText, PublicKey
 from services.status.tables import BRANDS, FEED_REVISIONS, announced
 from shared.database import Clock, WriteWatch, read_transaction
@@ -92,9 +92,9 @@ class TextWatcher:
     ) -> None:
         """Polls the texts until the task is cancelled or the database fails, and calls `on_change` whenever
         they have changed."""
-        self._writes = WriteWatch(engine)
+        self._writes, scopes = WriteWatch(engine), ScopeCache()
         while True:
-            if self.replace(await asyncio.to_thread(_read, engine, clock() - SHOWN_MS)):
+            if self.replace(await asyncio.to_thread(_read, engine, clock() - SHOWN_MS, scopes)):
                 on_change()
             beat()
             self._is_resting = True
@@ -102,12 +102,12 @@ class TextWatcher:
             self._read_at, self._is_resting = time.monotonic(), False
 
 
-def _read(engine: Engine, since_ms: int) -> WrittenTexts:
+def _read(engine: Engine, since_ms: int, scopes: ScopeCache | None = None) -> WrittenTexts:
     with read_transaction(engine) as connection:
         incidents = [one for one in all_incidents_since(connection, since_ms) if one.withdrawn_at is None]
         return WrittenTexts(
             tuple(one for one in incidents if not one.is_private),
-            read_maintenance_texts(connection, since_ms),
+            read_maintenance_texts(connection, since_ms, scopes),
             connection.scalar(select(announced.c.at).where(announced.c.key == FEED_REVISIONS)) or 0,
             list_public_keys(connection),
             BRANDS.read(connection),

@@ -53,7 +53,7 @@ the file is missing, both are assumed."""
 class PageWriter:
     """Writes the status page whenever it changes. `site` is the latest page, or None before the first.
     `complete_site` is the latest page with all events and texts, and the only source of notifications.
-    `private_posts` are the incidents and maintenance of that moment that only their customers may see.
+    `private_posts` are the incidents and maintenance of that moment as only their customers may see them.
     `failure` says why the last write failed. `send` gets the changed paths, or None if they are unknown."""
 
     def __init__(
@@ -197,10 +197,8 @@ class PageWriter:
             site = replace(site, zone=texts.brand.zone)  # the figures use this zone once terms are published
         self.site = replace(site, feed_revisions_since=texts.feed_revisions_since, keys=texts.keys)
         if has_everything:  # subscribers wait neither for a slow disk nor for a full one
-            private = self._projection.planned_maintenance(
-                self._clock(), texts.maintenance, lambda scope: () if scope.components else scope.hidden
-            )
-            self.complete_site, self.private_posts = self.site, (*texts.private_incidents, *private.values())
+            private = self._projection.private_maintenance(self._clock(), texts.maintenance)
+            self.complete_site, self.private_posts = self.site, (*texts.private_incidents, *private)
         # Record this first, so that after a crash a placeholder page does not count as a real one.
         if not sources >= self._sources:
             self._note_sources(sources)

@@ -142,7 +142,7 @@ def test_planned_downtime_is_maintenance_until_it_overruns() -> None:
     site = page.at(on("11:05"))
     assert public_states(site) == ("major_outage", "critical", "in_progress")
     titles = [feed_entry(one, site, EN).title for one in newest_subjects(site)]
-    assert titles[:2] == ["Maintenance: shop (Overrunning)", "shop: maintenance"]
+    assert titles[:3] == ["shop: down", "Maintenance: shop (Overrunning)", "shop: maintenance"]
     assert staff_view(page.projection, "11:05").maintenance.overrunning
     site = page.record(state(on("11:20"), "up")).at(on("11:21"))
     assert public_states(site) == ("operational", "none", "completed")
@@ -195,6 +195,25 @@ def test_subscribers_hear_of_the_maintenance_and_of_no_outage(engine: Engine, st
     assert tell(engine, *steps) == expected.split()
 
 
+def test_an_outage_that_outlasts_the_overrun_of_another_target_is_told(engine: Engine) -> None:
+    other = "11:11", state(on("11:10"), "down", target="db")
+    steps = DOWN, ("11:05",), other, up("11:20", "11:21"), up("11:40", "11:41", "db")
+    assert tell(engine, *steps, targets=("app", "db")) == ["running", "overrunning", "done", "down", "up"]
+
+
+def test_an_overrun_that_was_never_announced_does_not_repeat_done(engine: Engine) -> None:
+    assert tell(engine, ("11:00",), (*up("11:20", "11:21"), DOWN[1])) == ["done"]
+
+
+def test_a_target_that_is_slow_to_confirm_gets_a_longer_grace_time() -> None:
+    down = replace(state(on("10:10"), "down"), confirmed_at=instant(on("10:15")))
+    page = shop(announced(on("10:00"), on("11:00")), down)
+    for time, is_late in (("11:09", False), ("11:10", True)):
+        site, view = page.at(on(time)), staff_view(page.projection, time)
+        assert (site.maintenance[0].overrunning, view.maintenance.overrunning) == (is_late, is_late)
+        assert public_states(site)[0] == ("major_outage" if is_late else "under_maintenance")
+
+
 def test_an_outage_from_before_the_maintenance_still_gets_its_recovery_email(engine: Engine) -> None:
     told = tell(engine, ("09:31", state(on("09:30"), "down")), ("10:00",), up("10:30", "10:31"))
     assert told == ["down", "running", "up"]
@@ -211,5 +230,6 @@ def test_a_webhook_still_gets_the_changes_and_learns_that_they_are_planned(engin
     tell(engine, DOWN, ("11:05",), up("11:20", "11:21"))
     calls = queued_calls(engine)
     changes = [one["data"] for one in calls if one["type"] == "component.changed"]
-    assert [(one["condition"], one["maintenance"]) for one in changes] == [("down", True), ("up", True)]
+    told = [(one["condition"], one["maintenance"]) for one in changes]
+    assert told == [("down", True), ("down", False), ("up", False)]
     assert "maintenance.overrunning" in [one["type"] for one in calls]

@@ -10,7 +10,7 @@ from garant.time import DAY, HOUR, Instant
 from services.status.history.projection import PageProjection
 from services.status.incidents import store
 from services.status.incidents.customers import find_affected
-from services.status.maintenance.texts import read_maintenance_texts, store_change
+from services.status.maintenance.texts import read_maintenance_texts, read_scopes, store_change, store_scope
 from services.status.site.config import PageConfig
 from services.status.site.model import Scope
 from services.status.site.scope import complete_maintenance
@@ -59,6 +59,14 @@ async def test_the_customers_and_subscribers_of_a_target_that_was_removed_that_d
     emails = await send(vendor, WITHOUT_WEB, (incident,))
     assert list(emails) == [ANNA, CARLA, READER]
     assert "Affects: WEB" in emails[READER]
+
+
+def test_a_stored_scope_is_read_again_only_when_it_has_grown(vendor):
+    cache, grown = {}, Scope(hidden=("a", "b"))
+    vendor.write(store_scope, "m", Scope(hidden=("a",)))
+    assert vendor.write(read_scopes, cache)["m"] is vendor.write(read_scopes, cache)["m"]
+    vendor.write(store_scope, "m", grown)
+    assert vendor.write(read_scopes, cache) == {"m": grown}
 
 
 async def test_private_maintenance_reaches_only_its_customers_even_after_its_target_is_shown(vendor):

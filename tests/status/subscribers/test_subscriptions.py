@@ -123,6 +123,15 @@ async def test_the_answer_does_not_depend_on_who_is_subscribed(engine: Engine) -
     assert len(public.links()) == 4
 
 
+@pytest.mark.parametrize("field", ["component", "group"])
+async def test_a_form_whose_choices_have_all_left_the_page_is_shown_again(engine: Engine, field: str) -> None:
+    public = Public(engine)
+    refused = await public.subscribe(language="en", **{field: ["gone"]})
+    assert (refused.status_code, public.links(), len(forms(refused.text))) == (422, [], 1)
+    assert "Please choose again" in refused.text
+    assert f'value="{ANNA}"' in refused.text
+
+
 async def test_subscribing_again_replaces_the_choice_of_components(
     engine: Engine,
 ) -> None:

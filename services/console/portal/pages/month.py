@@ -106,7 +106,7 @@ def _render(request: CustomerContext, month: date) -> Response:
     late = [one.ticket for one in figures.late_facts if one.ticket] if figures else []
     tickets = read_tickets(request, [one.ticket for one in responses] + late)
     maintenance = news.maintenance if news and is_present else []
-    running = (one for one in maintenance if one.starts_at <= request.now and not one.overrunning)
+    running = (one for one in maintenance if one.starts_at <= request.now)
     return request.render(
         "month.html",
         month=month,
@@ -121,6 +121,7 @@ def _render(request: CustomerContext, month: date) -> Response:
         troubled={target for one in open_incidents for target in one.targets if target not in one.recovered},
         maintenance=maintenance,
         maintained={target for one in running for target in one.targets},
+        planned_down=news.planned_down if news else [],
         explains=explains,
         responses=responses,
         postponed=postponed,
