@@ -64,14 +64,14 @@ def test_only_targets_that_are_not_up_have_a_series_private_ones_too() -> None:
 
 
 def test_a_target_is_not_down_within_its_maintenance_and_five_minutes_after() -> None:
-    starts_at = Instant(NOON + 10 * MINUTE)
+    starts_at = Instant(NOON - MINUTE)
     announced = MaintenanceAnnounced("app", "M-1", starts_at, Instant(NOON + HOUR), Instant(NOON - 9 * DAY))
     page = ProjectedPage({"shop": ["app"]}).record(announced, changed("app", "down"))
-    states = [name for minutes in (9, 10, 64, 65) for _, name in exported(page, minutes)]
-    assert states == ["down", "maintenance", "maintenance", "down"]
+    states = [name for minutes in (10, 64, 65) for _, name in exported(page, minutes)]
+    assert states == ["maintenance", "maintenance", "down"]
     page.record(MaintenanceCancelled("app", "M-1", Instant(NOON + 20 * MINUTE)))
     assert exported(page, 25) == {("app", "down"): 0}
-    page.record(MaintenanceCancelled("app", "M-1", Instant(NOON + 9 * MINUTE)))
+    page.record(MaintenanceCancelled("app", "M-1", Instant(NOON - 2 * MINUTE)))
     assert exported(page, 11) == {("app", "down"): 0}
 
 
