@@ -106,7 +106,8 @@ class TargetHistory(Struct):
         """How long the target may seem down after a maintenance that `ends_at`. A recovery waits for the next
         probe and then for its confirmation, so it can take twice as long as confirming the outage did."""
         index = bisect_left(self.timeline.changed_at, ends_at) - 1
-        took_ms = self.confirmed_at[index] - self.timeline.changed_at[index] if index >= 0 else 0
+        is_known = 0 <= index < len(self.confirmed_at)
+        took_ms = self.confirmed_at[index] - self.timeline.changed_at[index] if is_known else 0
         return min(max(AFTER_MAINTENANCE_MS, 2 * took_ms), HOUR)
 
 
