@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from contextlib import suppress
 
 from garant.events import ReferenceHost, TargetConfigured
 from shared.targets.address import read_target_address
@@ -16,10 +17,12 @@ OWN_REFERENCES_HEADER = "garant-own-references"
 
 def read_reference_host(text: str) -> ReferenceHost:
     """Reads a host with its TCP port, like "dns.example:53" or "[2001:db8::1]:53". Raises UnreadableValue."""
-    address = read_target_address(text)
-    if address.port is None or address.scheme or address.path:
-        raise UnreadableValue("reference_host", text, "is not a host with a port, like dns.example:53")
-    return ReferenceHost(address.host, address.port)
+    with suppress(UnreadableValue):  # its advice is about a target's address, which may have a scheme
+        address = read_target_address(text)
+        if address.port and not (address.scheme or address.path):
+            return ReferenceHost(address.host, address.port)
+    shown = "…@" + text.rpartition("@")[2] if "@" in text else text  # it may have a password
+    raise UnreadableValue("reference_host", shown, "is not a host with a port, like dns.example:53")
 
 
 def split_hosts(text: str) -> list[str]:
