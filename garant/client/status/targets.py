@@ -229,7 +229,9 @@ class ReferenceHostsResponse(Answer):
     hosts: list[str] | None = Field(description="Each as HOST:PORT. Null until somebody has chosen")
     ignored: list[str] = Field(description="The hosts that have become targets, and are no longer used")
     version: str = Field(description="Changes with `hosts`, and is empty until somebody has chosen")
-    is_needed: bool = Field(description="Nobody has chosen, and no agent is known to have its own hosts")
+    is_needed: bool = Field(
+        description="Nobody has chosen, and not every agent is known to have its own hosts"
+    )
 
 
 class MeasuringProblems(Answer):

@@ -17,8 +17,11 @@ from shared.topics import PROBE_TARGETS
 
 
 def needs_reference_hosts(projection: PageProjection, results: LatestResults) -> bool:
-    """Whether staff should be asked: nobody has answered, and no agent is known to have hosts in its file."""
-    return projection.state.references is None and not any(results.has_own_references.values())
+    """Whether staff should be asked: nobody has answered, and not every agent has hosts in its own file."""
+    state, own = projection.state, results.has_own_references
+    on_kafka = own.keys() - state.locations.keys() - state.former_locations.keys()
+    agents = [own[name] for name in on_kafka] + [False for one in state.locations.values() if not one.monitor]
+    return state.references is None and not (agents and all(agents))
 
 
 def reference_routes(projection: PageProjection, results: LatestResults, events: EventPublisher) -> APIRouter:

@@ -3,12 +3,16 @@
 from __future__ import annotations
 
 import asyncio
+from types import SimpleNamespace
 
 import pytest
 
+from garant.events import LocationConfigured
 from garant.time import Instant
 from services.probe.checks.check_result import SlotResults
 from services.probe.results.publisher import Publisher
+from services.status.history.projection import ProjectionState
+from services.status.targets.reference_hosts import needs_reference_hosts
 from shared.clock import wall_clock
 from shared.targets.reference_hosts import SUGGESTED_HOSTS
 from tests.commands.helper import garant, garant_json, refusal, run
@@ -21,6 +25,15 @@ from tests.waiting import eventually
 
 __all__ = ["page"]
 PAGE = "/targets/agents/reference-hosts"
+TYPOS = (
+    "a.test",
+    "a.test:53;b.test:53",
+    "a.test:99999",
+    "a.test:",
+    "udp://a.test:53",
+    "a@b.test:53",
+    "tcp://a.test",
+)
 
 
 @pytest.fixture
@@ -54,17 +67,25 @@ def test_the_api_keeps_the_first_answer_and_refuses_a_target(page, saved):
     assert (saved()["hosts"], saved()["is_needed"], is_on_today()) == ([], False, False)
 
 
-def test_nobody_is_asked_while_an_agent_has_its_own(topics, saved):
-    async def report(has_own):
-        publisher = Publisher(topics, "zurich")
+def test_nobody_is_asked_while_every_agent_has_its_own(topics, saved):
+    async def report(location, has_own):
+        publisher = Publisher(topics, location)
         publisher.has_own_references = has_own
-        await publisher.send_events([("zurich", SlotResults(Instant(wall_clock()), ()))])
+        await publisher.send_events([(location, SlotResults(Instant(wall_clock()), ()))])
         await publisher.stop()
 
-    asyncio.run(report(True))
+    asyncio.run(report("zurich", True))
     eventually(lambda: not saved()["is_needed"])
-    asyncio.run(report(False))
+    asyncio.run(report("paris", False))
     eventually(lambda: saved()["is_needed"])
+
+
+@pytest.mark.parametrize(("monitor", "is_needed"), [(None, True), ("json", False)])
+def test_an_agent_over_https_needs_reference_hosts_but_a_monitor_does_not(monitor, is_needed):
+    added = {"riga": LocationConfigured("riga", "0", Instant(0), "anna", monitor)}
+    state = ProjectionState(locations=added, former_locations={"rome": 0})
+    results = SimpleNamespace(has_own_references={"zurich": True, "riga": False, "rome": False})
+    assert needs_reference_hosts(SimpleNamespace(state=state), results) == is_needed
 
 
 def test_the_command_asks_only_at_a_terminal_and_until_it_has_an_answer(saved, monkeypatch):
@@ -83,7 +104,8 @@ def test_the_command_asks_only_at_a_terminal_and_until_it_has_an_answer(saved, m
     assert "already chosen" in add("f", "--reference-hosts", "none")
     assert saved()["hosts"] == ["one.test:53", "two.test:53"]
     assert "one of your targets" in refusal("target reference-hosts a.test:53")
-    assert "with a port" in refusal("target reference-hosts one.test")
+    for typo in TYPOS:
+        assert "with a port" in refusal(f"target reference-hosts {typo}")
     assert "none" in garant("target reference-hosts none")
     assert add("g") == ""
 
@@ -104,7 +126,12 @@ def test_the_form_saves_only_what_a_person_confirms_and_undoes_no_answer(page, s
     add(form, "a")
     form |= {"references": "use", "reference_hosts": "one.test:53"}
     assert fields_of(add(form, "b", then="try"))["references"] == "use"
-    assert "with its port" in add(form, "b", reference_hosts="one.test")
+    for typo in TYPOS:
+        assert "with its port" in add(form, "b", reference_hosts=typo)
+        assert (
+            "with its port"
+            in browser.post(PAGE, data=form | {"sent": "references", "reference_hosts": typo}).text
+        )
     assert "among your targets" in add(form, "b", reference_hosts="a.test:53")
     assert (saved()["hosts"], count_targets()) == (None, 1)
     add(form, "b")
