@@ -16,6 +16,7 @@ from msgspec import Struct
 from garant.errors import OperatorError
 from garant.events import ProbeOutcome, ProbeResults, TargetDeclared
 from garant.events.codec import Undecodable, decode_probe_event
+from garant.events.probe import PRESUMED_UP, RECOVERED
 from garant.time import MINUTE
 from services.sla.projections.states.uptime_projection import MAX_CLOCK_AHEAD
 from shared.clock import Clock
@@ -36,17 +37,29 @@ _TRIAL_KEPT_MS = 10 * MINUTE
 _RECORDS_AT_ONCE = 20
 """The most records per fetch. It is small so that HTTP requests are answered between fetches."""
 _RETRY_S = 2.0
+LONG_RUN_MS = 5 * MINUTE
+_RUNS_KEPT = 20
+
+
+class Run(Struct, frozen=True, gc=False):
+    """Consecutive results with the same outcome, from the slot `first` to the slot `last`. The last result
+    was read at `read_at`, which is hours later if the agent was cut off."""
+
+    outcome: ProbeOutcome
+    first: int
+    last: int
+    read_at: int
 
 
 class LatestResult(Struct, frozen=True, gc=False):
-    """The result of one check from one location. `slot` is the probe's scheduled time (ms). `failed` has
-    the first and last slot of the latest run of failures, even if the check has recovered since."""
+    """The result of one check from one location. `slot` is the probe's scheduled time (ms). `runs` has the
+    current run, after the most recent runs that lasted at least `LONG_RUN_MS`."""
 
     slot: int
     outcome: ProbeOutcome
     rtt_us: int | None
     error: str | None
-    failed: tuple[int, int] | None = None
+    runs: tuple[Run, ...] = ()
 
 
 Results = Mapping[tuple[str, str], LatestResult]
@@ -132,11 +145,11 @@ class LatestResults:
         if isinstance(event, TargetDeclared):
             self._on_declared(event)
             return
-        location, slot = event.location, int(event.slot)
+        location, slot, now = event.location, int(event.slot), self._clock()
         self.has_own_references[location] = OWN_REFERENCES_HEADER in dict(record.headers)
         counts = slot <= record.timestamp + MAX_CLOCK_AHEAD
         # A reconnected agent reports old slots. Keep the later slot, unless it came from a wrong clock.
-        plausible_until = self._clock() + MAX_CLOCK_AHEAD
+        plausible_until = now + MAX_CLOCK_AHEAD
         if not slot < self.locations.get(location, 0) <= plausible_until:
             self.locations[location] = slot
         for one in event.results if isinstance(event, ProbeResults) else (event,):
@@ -149,18 +162,27 @@ class LatestResults:
             found = self._results.setdefault(one.target, {})
             before = found.get((location, one.check))
             if before is None or not slot < before.slot <= plausible_until:
-                failed = before.failed if before else None
-                if one.outcome == "down":
-                    run = failed if before and before.outcome == "down" else None
-                    goes_on = run and 0 <= slot - run[1] <= _READ_BACK_MS + self._interval_of(one.target)
-                    failed = run[0] if run and goes_on else slot, slot
-                found[location, one.check] = LatestResult(slot, one.outcome, one.rtt_us, one.error, failed)
+                runs = before.runs if before else ()
+                # An agent's "unknown" says nothing about the target, but a monitor's ends its alert.
+                if one.outcome != "unknown" or one.error in (PRESUMED_UP, RECOVERED):
+                    runs = _add_run(runs, Run(one.outcome, slot, slot, now), self._interval_of(one.target))
+                found[location, one.check] = LatestResult(slot, one.outcome, one.rtt_us, one.error, runs)
 
     def _forget_trials(self, now: int) -> None:
         for name in [name for name in self._results if name.startswith(TRIAL_PREFIX)]:
             if max(one.slot for one in self._results[name].values()) < now - _TRIAL_KEPT_MS:
                 del self._results[name]
                 self.last_slots.pop(name, None)
+
+
+def _add_run(runs: tuple[Run, ...], new: Run, interval: int) -> tuple[Run, ...]:
+    """Returns `runs` with `new`, which continues the last run unless it differs or follows a long silence."""
+    if not runs:  # Presume that unread results were up too, because others' failures can arrive late.
+        return (Run("up", 0, new.last, new.read_at) if new.outcome == "up" else new,)
+    run = runs[-1]
+    if run.outcome == new.outcome and 0 <= new.first - run.last <= _READ_BACK_MS + interval:
+        return *runs[:-1], Run(run.outcome, run.first, new.last, new.read_at)
+    return *(runs if run.last - run.first >= LONG_RUN_MS else runs[:-1])[-_RUNS_KEPT:], new
 
 
 def find_ahead(last_slots: Mapping[str, int], known: Mapping[str, int], now: int) -> dict[str, int]:

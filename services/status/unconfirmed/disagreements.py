@@ -18,11 +18,13 @@ from sqlalchemy import Engine, Row, delete, select, update
 
 from garant.client.conditions import ConditionCase
 from garant.client.status.locations import Disagreement
-from garant.time import HOUR, MINUTE, SECOND
-from services.sla.projections.measures.timeline import TimelineState, spans_between
+from garant.time import DAY, HOUR, MINUTE, SECOND
+from services.sla.figures.present_timelines import REPORT_OVERDUE_MS
+from services.sla.projections.measures.spans import merge_overlaps
+from services.sla.projections.measures.timeline import TimelineCorrection, TimelineState, spans_between
 from services.status.history.projection import PageProjection, ProjectionState
 from services.status.tables import disagreements
-from services.status.targets.latest_results import LatestResults
+from services.status.targets.latest_results import LONG_RUN_MS, LatestResults
 from services.status.unconfirmed.downtime import ReportedSpan, leave_out_corrected
 from shared.clock import Clock
 from shared.conditions.declarations import Finding
@@ -30,7 +32,8 @@ from shared.database import lock_name, read_transaction, upsert_all, write_trans
 from shared.requests.status.locations import Dismissal
 from shared.web.api import Text
 
-_TOLERATED_MS = 5 * MINUTE
+_KEPT_MS = 7 * DAY
+"""How long a settled disagreement is stored, so that results that arrive late do not bring it back."""
 _SAME_ALERT_MS = 15 * MINUTE
 """Disagreements of a location that begin within this time share an alert, as they probably share a cause."""
 
@@ -45,20 +48,21 @@ def interval_of(state: ProjectionState, target: str) -> int:
 
 
 def _find_failures(state: ProjectionState, results: LatestResults, now: int) -> Iterator[_Failure]:
-    """Yields each long run of failures of the last hour, if another location has seen that check up."""
+    """Yields each long run of failures that was read in the last hour, if another location saw that check up
+    for a long part of it."""
     for target, settings in (
         state.declared | {id: one.event for id, one in state.configured.items()}
     ).items():
-        latest, interval = results.of(target), settings.interval_s * SECOND
-        for (location, check), result in latest.items():
-            first, last = result.failed or (0, 0)
-            if last - first < _TOLERATED_MS or last + interval < now - HOUR:
+        latest = results.of(target)
+        for (location, check), run in ((key, run) for key, one in latest.items() for run in one.runs):
+            if run.outcome != "down" or run.read_at < now - HOUR or run.last < now - _KEPT_MS:
                 continue
             required = [one.check for one in settings.checks if one.required]
             others = (latest.get((one, check)) for one in settings.locations if one != location)
-            is_disputed = any(one and one.outcome == "up" and one.slot >= last - interval for one in others)
+            ups = (other for one in others if one for other in one.runs if other.outcome == "up")
+            is_disputed = any(min(up.last, run.last) - max(up.first, run.first) >= LONG_RUN_MS for up in ups)
             if is_disputed and location in settings.locations and (check in required or not required):
-                yield target, location, first, last + interval
+                yield target, location, run.first, run.last + settings.interval_s * SECOND
 
 
 def _store(engine: Engine, failures: Sequence[_Failure]) -> Sequence[Row[Any]]:
@@ -88,15 +92,18 @@ def _store(engine: Engine, failures: Sequence[_Failure]) -> Sequence[Row[Any]]:
 
 
 def _list_undecided(state: ProjectionState, row: Row[Any], now: int) -> list[ReportedSpan]:
-    """The parts of a disagreement that count as uptime, and that staff have not corrected or excluded."""
+    """The parts of a disagreement that count as uptime, and are not maintenance, corrected or excluded."""
     if row.is_dismissed or row.target not in state.targets:
         return []
-    # Corrections are left out only afterwards, so that even a short rest of a recorded time is listed.
-    measured = replace(state.targets[row.target].timeline, through=now, corrections=[])
+    line = state.targets[row.target].timeline
+    planned = merge_overlaps(span for one in line.maintenance.values() for span in one.spans)
+    # Staff's corrections are left out only afterwards, so that even a short remainder is listed.
+    hidden = [TimelineCorrection(0, start, end, "unmeasured", 0) for start, end in planned]
+    measured = replace(line, through=line.observed_until + REPORT_OVERDUE_MS, corrections=hidden)
     spans = [
         ReportedSpan(row.target, start, end, ())
         for start, end, seen in spans_between(measured, row.starts_at, min(row.ends_at, now), lambda _: 0)
-        if seen == TimelineState.UP and end - start >= _TOLERATED_MS
+        if seen == TimelineState.UP and end - start >= LONG_RUN_MS
     ]
     return list(leave_out_corrected(spans, state.targets))
 
@@ -115,7 +122,7 @@ async def find_disagreements(
     for row in await asyncio.to_thread(_store, engine, [*_find_failures(state, results, now)]):
         if _list_undecided(state, row, now):
             undecided[row.location].append(row)
-        elif row.ends_at < now - 2 * HOUR:  # a younger row would be found and stored again
+        elif row.ends_at < now - _KEPT_MS:
             settled.append(row.id)
     if settled:
         await asyncio.to_thread(_forget, engine, settled)

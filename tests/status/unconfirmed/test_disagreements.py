@@ -10,17 +10,17 @@ from msgspec.structs import replace
 from garant.events import Check, ProbeResult, TargetConfigured
 from garant.events.codec import encode
 from garant.events.probe import PRESUMED_UP
-from garant.time import MINUTE, parse_instant
+from garant.time import HOUR, MINUTE, parse_instant
 from services.status.targets.latest_results import LatestResults
 from services.status.unconfirmed.disagreements import disagreement_routes, find_disagreements, interval_of
 from shared.settings import KafkaSettings
-from tests.sla.story import corrected, instant, state
+from tests.sla.story import announced, corrected, instant, maintenance_cancelled, observed, state
 from tests.status.projected_page import ProjectedPage
 
 START = instant("2026-11-02 00:00")
 CHECKS = Check("tcp:443", True), Check("tcp:80", True), Check("icmp", False)
 LOCATIONS = "bern", "paris", "rome"
-VOTES = {"u": ("up", None), "d": ("down", "refused"), "p": ("unknown", PRESUMED_UP)}
+VOTES = {"u": ("up", None), "d": ("down", "refused"), "p": ("unknown", PRESUMED_UP), "k": ("unknown", "x")}
 
 
 def at(minute):
@@ -40,6 +40,7 @@ class Service:
         app = FastAPI()
         app.include_router(disagreement_routes(engine, self.page.projection, lambda: self.now))
         self.http = TestClient(app)
+        self.is_sla_lagging = False
         self.restart()
 
     def restart(self):
@@ -52,11 +53,15 @@ class Service:
         for minute in minutes:
             self.now = max(self.now, at(minute + 1))
             for location, letter in zip(LOCATIONS, votes, strict=False):
+                if letter == "-":
+                    continue
                 outcome, error = VOTES[letter]
                 result = ProbeResult(target, check, location, at(minute), outcome, None, error)
-                self.results._apply(SimpleNamespace(value=encode(result), timestamp=at(minute)))
+                self.results._apply(SimpleNamespace(value=encode(result), timestamp=self.now, headers=()))
 
     async def cases(self):
+        if not self.is_sla_lagging:
+            self.page.record(observed(self.now - self.now % HOUR))
         found = await find_disagreements(self.engine, self.page.projection.state, self.results, self.now)
         return [case for _, case in found]
 
@@ -156,3 +161,57 @@ async def test_a_location_that_fails_on_many_targets_alerts_once_and_again_for_a
     (third,) = await service.cases()
     assert [(one.subject, one.value) for one in (first, second, third)] == [("bern", n) for n in (1, 2, 3)]
     assert first.stage == second.stage < third.stage
+
+
+@pytest.mark.parametrize(("fifth", "listed"), [("ku", [(0, 59)]), ("dk", [(0, 60)]), ("uu", []), ("pu", [])])
+async def test_only_a_recovery_ends_a_run_of_failures(engine, fifth, listed):
+    service = Service(engine)
+    for minute in range(60):
+        service.probe([minute], fifth if minute % 5 == 4 else "du")
+    assert await service.listed() == listed
+
+
+@pytest.mark.parametrize("is_restarted", [False, True])
+async def test_failures_that_arrive_hours_late_are_listed_and_stay_dismissed(engine, is_restarted):
+    service = Service(engine)
+    service.probe(range(290), "-u")
+    if is_restarted:
+        service.restart()
+    service.probe(range(290, 299), "-u")
+    service.probe([299], "-d")
+    for minute in range(300):
+        service.probe([minute], "d" if 10 <= minute < 70 or 80 <= minute < 90 or minute % 2 else "u")
+    assert await service.listed() == [(9, 70), (79, 90)]
+    service.dismiss()
+    assert [await service.listed(), await service.listed()] == [[], []]
+
+
+@pytest.mark.parametrize("other", "dk-")
+async def test_an_outage_that_nobody_disputed_does_not_alert_while_the_sla_service_lags(engine, other):
+    service = Service(engine)
+    service.is_sla_lagging = True
+    service.probe(range(10), "uu")
+    service.probe(range(10, 12), "du")
+    service.probe(range(12, 30), "d" + other)
+    service.probe(range(30, 40), "uu")
+    assert await service.cases() == []
+
+
+async def test_a_disagreement_waits_for_an_overdue_sla_service(engine):
+    service = Service(engine)
+    service.is_sla_lagging = True
+    service.probe(range(100, 120), "du")
+    assert await service.cases() == []
+    service.probe([400], "uu")
+    assert await service.cases() == []
+    service.is_sla_lagging = False
+    assert await service.listed() == [(100, 120)]
+
+
+async def test_time_under_maintenance_is_no_disagreement(engine):
+    service = Service(engine)
+    service.page.record(announced(at(12), at(60)))
+    service.probe(range(10, 40), "du")
+    assert await service.cases() == []
+    service.page.record(maintenance_cancelled(at(30)))
+    assert await service.listed() == [(30, 40)]
