@@ -6,8 +6,11 @@ from pathlib import Path
 import pytest
 
 import services.console
-from garant.client import BILLING
+from garant.client import BILLING, ServiceClient
+from garant.client.billing.stripe_sync import LIST_STRIPE_PRODUCTS
+from garant.client.billing.subscriptions import GET_REGION
 from services.console.pages.form_merge import FormFields, merge_fields
+from services.console.staff.request import RequestContext
 from tests.console.console import open_form, submitted_fields
 from tests.console.test_picker import console  # noqa: F401
 
@@ -73,6 +76,29 @@ def test_a_subscription_keeps_the_price_and_targets_that_a_colleague_set(console
     console.post(path, data=submitted_fields(page, id))
     saved = BILLING.get(stored, on=form["effective_on"])
     assert (saved["price"], saved["targets"]) == ("1500.00", ["a", "b", "c"])
+
+
+def test_a_suggested_country_is_not_taken_for_a_stored_one(console, monkeypatch):  # noqa: F811
+    path = "/customers/new-one/address"
+    monkeypatch.setattr(RequestContext, "region", GET_REGION.read({"country": "DE"}))
+    form = open_form(console, path, "address-new-one")
+    monkeypatch.setattr(RequestContext, "region", GET_REGION.read({}))  # as if billing had not answered
+
+    console.post(path, data=form | {"name": "Neu GmbH"})
+    assert BILLING.get("/customers/new-one")["country"] == "DE"
+
+
+def test_a_stripe_product_keeps_a_plan_that_the_terms_lack(console, monkeypatch):  # noqa: F811
+    sla = {"has_sla": True, "plan": "gold", "deployment": "cloud", "targets": []}
+    product = {"product": "p", "name": "Shop", "subscriptions": 1}
+    product["sla"] = sla | {"keeps_targets": True, "without_usage": False}
+    call, products = ServiceClient.call, LIST_STRIPE_PRODUCTS.read([product])
+
+    def answer(client, endpoint, *args, **more):
+        return products if endpoint is LIST_STRIPE_PRODUCTS else call(client, endpoint, *args, **more)
+
+    monkeypatch.setattr(ServiceClient, "call", answer)
+    assert open_form(console, "/customers/subscriptions/stripe/product?id=p", "product")["plan"] == "gold"
 
 
 def test_every_form_that_is_prefilled_from_a_record_says_that_it_edits():

@@ -11,7 +11,9 @@ from fastapi import FastAPI
 from fastapi.responses import JSONResponse
 from sqlalchemy import insert
 
-from garant.client import STATUS, SUPPORT, RequestRefused
+from garant.client import STATUS, SUPPORT, RequestRefused, ServiceClient
+from garant.client.status.incidents import GET_INCIDENT, UPDATE_INCIDENT
+from garant.client.status.page import GET_PAGE
 from garant.errors import Unavailable
 from garant.time import format_instant
 from services.console.screens.status_page import preview
@@ -151,7 +153,7 @@ def test_an_incident_keeps_a_component_that_has_left_the_page(console):
 
 
 def test_the_preview_of_a_short_maintenance_has_the_end_that_was_typed(console, monkeypatch):
-    monkeypatch.setattr(preview, "_render", lambda _request, _path, body: JSONResponse(body))
+    monkeypatch.setattr(preview, "_render", lambda _request, _path, body, **_: JSONResponse(body))
     sent = {"form": form_token(console.get(NEW).text), "starts_at": "2026-11-12T20:00"}
     body = console.post(
         "/status-page/preview/maintenance", data=sent | {"ends_at": "2026-11-12T20:20"}
@@ -232,6 +234,33 @@ def test_an_older_form_undoes_nothing_of_a_later_update(console, author, status)
     incident = STATUS.get(path)
     assert later.items() <= incident.items()
     assert incident["updates"][0]["text"]["en"] == "Still looking."
+
+
+@pytest.mark.parametrize("is_added_first", [True, False])
+def test_an_update_names_the_target_of_an_outage_only_if_its_form_showed_it(console, is_added_first):
+    path, form = open_update(console)
+    STATUS.post(
+        f"{path}/outages", {"target": "bank", "starts_at": format_instant(instant("2026-11-10 09:00"))}
+    )
+    if is_added_first:
+        form = open_form(console, f"/status-page{path}", "update")
+        console.is_behind = True
+
+    assert console.post(f"/status-page{path}", data=form | {"then": "resolve"}).status_code == 303
+    assert STATUS.get(path)["targets"] == ["bank"] * is_added_first
+
+
+def test_an_update_waits_neither_for_the_impact_nor_for_other_services(console, monkeypatch):
+    path, form = open_update(console)
+    calls, call = [], ServiceClient.call
+
+    def record(client, endpoint, *args, **more):
+        calls.append(endpoint)
+        return call(client, endpoint, *args, **more)
+
+    monkeypatch.setattr(ServiceClient, "call", record)
+    assert console.post(f"/status-page{path}", data=form).status_code == 303
+    assert {one.path for one in calls} == {one.path for one in (GET_INCIDENT, GET_PAGE, UPDATE_INCIDENT)}
 
 
 def test_an_update_that_is_sent_twice_is_published_once(console):

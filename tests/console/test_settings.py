@@ -6,8 +6,9 @@ import re
 import pytest
 
 from garant.choices import LANGUAGES
-from garant.client import STATUS, SUPPORT
+from garant.client import STATUS, SUPPORT, ServiceClient
 from garant.client.status.webhooks import LIST_WEBHOOKS
+from garant.client.support.profile import GET_PROFILE
 from services.status.api import build_api as status_api
 from services.status.settings import DATABASE
 from services.status.subscribers.webhook_addresses import AddressRules
@@ -18,7 +19,7 @@ from shared.database import read_transaction
 from shared.web.support_client import SupportClient
 from tests.billing.statement_services import closed_port
 from tests.commands.helper import TOKEN, serve_api
-from tests.console.console import form_token, new_console, sign_in
+from tests.console.console import form_token, new_console, open_form, sign_in
 from tests.console.portal import new_portal
 from tests.databases import migrated_database
 from tests.logos import BRAND, draw_logo, save
@@ -186,3 +187,19 @@ def test_a_chat_shows_the_alerts_that_were_picked_for_it_even_if_unused(console,
     post(console, "/chats", url=f"{nowhere}/hush", ticket="on")
     monkeypatch.setattr("services.console.lookups.features.KnownFeatures.read", lambda *_: ["uptime"])
     assert "Urgent tickets" in console.get("/settings").text
+
+
+def test_settings_are_not_saved_while_the_stored_ones_cannot_be_read(console, monkeypatch):
+    form, call = open_form(console, "/settings", "profile"), ServiceClient.call
+    post(console, **FIELDS)
+
+    def answer(client, endpoint, *args, **more):
+        if endpoint is GET_PROFILE:
+            with closed_port() as url, monkeypatch.context() as patch:
+                patch.setenv("GARANT_SUPPORT_URL", url)
+                return call(client, endpoint, *args, **more)
+        return call(client, endpoint, *args, **more)
+
+    monkeypatch.setattr(ServiceClient, "call", answer)
+    assert console.post("/settings", data=form | {"product": "Shop"}).status_code == 503
+    assert call(SUPPORT, GET_PROFILE).company == "Acme"

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from base64 import b64decode, b64encode
+from functools import partial
 from urllib.parse import urlsplit
 
 from fastapi.responses import Response
@@ -48,12 +49,14 @@ def show(request: StaffRequest) -> Response:
             if one.format != "json"
         ]
 
-    profile, chats = request.start(lambda: request.support.call(GET_PROFILE)), request.start(read_chats)
+    chats, read_profile = request.start(read_chats), partial(request.support.call, GET_PROFILE)
+    # If the merge got a page without the form, saving would undo a colleague's change.
+    profile = read_profile() if request.is_merging else request.unless_away(read_profile)
     countries, kinds = country_names(request.locale.language), _list_alert_kinds(request)
     values = {"countries": countries, "language_choices": sorted(LANGUAGE_CHOICES), "kinds": kinds}
     unused = {feature: url for feature, url in _STARTS.items() if not request.uses(feature)}
     return request.render(
-        "settings.html", None, profile=profile(), chats=chats(), most=MAX_LOGO_BYTES, unused=unused, **values
+        "settings.html", None, profile=profile, chats=chats(), most=MAX_LOGO_BYTES, unused=unused, **values
     )
 
 

@@ -161,6 +161,11 @@ class RequestContext(PageContext):
         return self.session is not None
 
     @property
+    def is_merging(self) -> bool:
+        """Whether the page is rendered only to read an edit form's stored values, so that nobody sees it."""
+        return self.request.headers.get(LIVE_HEADER) == "merge"
+
+    @property
     def is_restricted(self) -> bool:
         """Whether the sign-in is over 12 hours old, so that only forms marked `is_routine` may be sent."""
         return self.session is not None and self.session.is_restricted(self.now)
@@ -295,7 +300,7 @@ async def _open_page(request: Request) -> str:
     async def collect(message: Message) -> None:
         chunks.append(message.get("body", b""))
 
-    headers = [*request.scope["headers"], (LIVE_HEADER.encode(), b"1")]  # it skips the count of recipients
+    headers = [(LIVE_HEADER.encode(), b"merge"), *request.scope["headers"]]
     scope = {**request.scope, "method": "GET", "headers": headers, "starlette.exception_handlers": ({}, {})}
     await request.app.router(scope, request.receive, collect)
     return b"".join(chunks).decode()

@@ -16,7 +16,7 @@ from msgspec import Struct
 from garant.errors import OperatorError
 from garant.events import ProbeOutcome, ProbeResults, TargetDeclared
 from garant.events.codec import Undecodable, decode_probe_event
-from garant.events.probe import PRESUMED_UP, RECOVERED
+from garant.events.probe import PRESUMED_UP
 from garant.time import MINUTE
 from services.sla.projections.states.uptime_projection import MAX_CLOCK_AHEAD
 from shared.clock import Clock
@@ -164,7 +164,7 @@ class LatestResults:
             if before is None or not slot < before.slot <= plausible_until:
                 runs = before.runs if before else ()
                 # An agent's "unknown" says nothing about the target, but a monitor's ends its alert.
-                if one.outcome != "unknown" or one.error in (PRESUMED_UP, RECOVERED):
+                if one.outcome != "unknown" or (one.error or "").startswith(PRESUMED_UP):
                     runs = _add_run(runs, Run(one.outcome, slot, slot, now), self._interval_of(one.target))
                 found[location, one.check] = LatestResult(slot, one.outcome, one.rtt_us, one.error, runs)
 

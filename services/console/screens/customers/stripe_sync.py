@@ -24,12 +24,11 @@ from garant.events import SubscriptionEvent
 from garant.events.codec import decode_event
 from services.console.screens.customers.import_report import describe_with_credits, explain_finding
 from services.console.screens.customers.screen import SCREEN
-from services.console.screens.customers.subscriptions import DEPLOYMENTS, name_deployments
+from services.console.screens.customers.subscriptions import DEPLOYMENTS, name_deployments, name_plans
 from services.console.screens.customers.target_picker import TargetPicker
 from services.console.staff.request import RequestContext, StaffRequest
 from shared.customer_import.findings import finding
 from shared.customer_import.report import Change, EmailKind, PlannedEmail, Report, RowResult
-from shared.terms.plan_names import fetch_plans
 
 _PATH = "/subscriptions/stripe"
 _PAGE = f"/customers{_PATH}"
@@ -72,12 +71,11 @@ def show_product(request: StaffRequest, id: str = "") -> Response:
     if product is None:
         return request.redirect(_PAGE, request.locale.text("stripe_no_product"))
     picker = TargetPicker(request, product.sla.targets if product.sla else ())
-    plans = [("", request.locale.text("plan_none")), *((one, one) for one in fetch_plans(request.billing))]
     return request.render(
         "stripe_product.html",
         product=product,
         picker=picker,
-        plans=plans,
+        plans=name_plans(request, product.sla.plan if product.sla else None),
         deployments=name_deployments(request),
     )
 

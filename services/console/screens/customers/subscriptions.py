@@ -82,7 +82,7 @@ def _render_start(request: RequestContext, account: str, picker: TargetPicker, o
         terms=name_choices(request.locale, "term", _TERMS),
         currencies=currencies if found.currency else [("", "–"), *currencies],
         currency=found.currency or "",
-        plans=_name_plans(request),
+        plans=name_plans(request),
         language_choices=LANGUAGE_CHOICES,
         picker=picker,
         owner=owner,
@@ -180,7 +180,7 @@ def _render_change(
         deployments=name_deployments(request),
         picker=picker,
         on=request.request.query_params.get("on"),
-        name_plans=partial(_name_plans, request),
+        name_plans=partial(name_plans, request),
         month=month_of(request.today),
         **preview,
     )
@@ -530,7 +530,7 @@ def _find_changes(known: SubscriptionResponse, typed: Mapping[str, object]) -> d
     return {name: value for name, value in typed.items() if value != values[name]}
 
 
-def _name_plans(request: RequestContext, current: str | None = None) -> list[tuple[str, str]]:
+def name_plans(request: RequestContext, current: str | None = None) -> list[tuple[str, str]]:
     """Returns the options of the plan field, or [] if there are no plans. A `current` plan that the terms
     lack is offered too, since saving the form would otherwise change it silently."""
     plans = [(one, one) for one in fetch_plans(request.billing)]

@@ -138,6 +138,9 @@ def open_incident(request: StaffRequest) -> Response:
 def show(request: StaffRequest, incident: str) -> Response:
     """Shows an incident with its updates, a form for the next update, and its impact on customers."""
     details, page = request.status.call(GET_INCIDENT, incident), request.status.call(GET_PAGE)
+    if request.is_merging:  # publishing must not wait for the services that know the impact
+        values = _describe_form(request, page, details.components, (), details)
+        return request.render("update_form.html", **values, incident=details, address=address_of(incident))
     impact, targets = read_impact(request, details), details.targets
     named = (*details.components, *details.former_components)
     if named or targets:  # an added outage's customers should get the next update, too
