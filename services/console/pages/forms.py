@@ -100,12 +100,12 @@ class Form:
         """Returns the idempotency key for the form `id`, on a page that may have several forms."""
         return self.key if self.was_sent(id) else secrets.token_urlsafe(16)
 
-    def opened_with(self, id: str, html: str, stored: dict[str, str]) -> str:
+    def opened_with(self, id: str, html: str, stored: dict[str, str] | None) -> str:
         """Returns the field `opened` of the edit form `id`: the values in its `html`, except where `stored`
         has others. If the form is shown again, returns the values from the last `merge` instead."""
         if self.values and self.was_sent(id):
             return self.values.get("opened", "")
-        return json.dumps(FormFields(html).values | stored, ensure_ascii=False)
+        return json.dumps(FormFields(html).values | (stored or {}), ensure_ascii=False)
 
     def merge(self, page: str) -> None:
         """Takes over what was saved since this edit form was opened. `page` is the HTML of the form's page as
