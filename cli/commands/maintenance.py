@@ -149,7 +149,7 @@ def _print(maintenance: MaintenanceResponse, as_json: bool = False) -> None:
 
 def _print_counted(counted: list[CountedTime]) -> None:
     for one in counted:
-        click.echo(f"downtime counts from {one.starts_at} to {one.ends_at}: this part has too little notice")
+        click.echo(f"downtime counts from {one.starts_at} to {one.ends_at}: it was announced too late")
 
 
 def _pick(texts: dict[Language, str]) -> str:

@@ -200,6 +200,9 @@ async def _run(
     def name_target(target: str) -> str:
         return name_of_target(projection.state, target)
 
+    def is_gone(target: str) -> bool:
+        return target in projection.state.targets and projection.state.targets[target].is_gone
+
     async def read_spans(signed: bool = False) -> list[ReportedSpan]:
         if signed:  # A signed statement is permanent, so it waits for fresh data. A page need not.
             consumer.check_caught_up()
@@ -225,7 +228,7 @@ async def _run(
         ),
         only_when(consumer.check_caught_up, measuring_routes(projection, views, clock, needs_references)),
         preview_routes(engine, projection, lambda: writer.site, clock),
-        account_routes(replica, clock, signer, name_target, read_spans),
+        account_routes(replica, clock, signer, name_target, read_spans, is_gone),
         unconfirmed_routes(consumer, replica, monitors, clock),
         only_when(consumer.check_caught_up, disagreement_routes(engine, projection, clock)),
         late_fact_routes(replica),
@@ -258,7 +261,7 @@ async def _run(
     )
     add_portal_routes(
         api,
-        account_routes(replica, clock, None, name_target, read_spans),
+        account_routes(replica, clock, None, name_target, read_spans, is_gone),
         account_budget_routes(replica, clock),
         own_incident_routes(projection, views, written, replica, clock),
     )

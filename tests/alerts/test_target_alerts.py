@@ -100,7 +100,7 @@ def test_maintenance_is_named_and_an_outage_that_outlasts_it_is_reported_again(e
     here.down()
     (planned,) = here.alerts(2)
     assert planned.title == "Down during maintenance: app"
-    assert "Covered by maintenance announced until 10 Nov 2026, 13:00." in words(planned)
+    assert "Within maintenance announced until 10 Nov 2026, 13:00." in words(planned)
     assert here.alerts(60) == []
     (overdue,) = here.alerts(4)
     assert (overdue.title, "maintenance is over" in words(overdue)) == ("Maintenance overrunning: app", True)

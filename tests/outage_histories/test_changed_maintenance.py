@@ -15,7 +15,7 @@ from services.status.subscribers.announcements import find_announcements
 from tests.commands.helper import garant
 from tests.console.console import open_form
 from tests.outage_histories.installation import running_installation
-from tests.outage_histories.views import read_public_page, words_of
+from tests.outage_histories.views import read_console, read_portal, read_public_page, words_of
 from tests.sla.story import credits, instant, state, totals
 
 pytestmark = pytest.mark.slow
@@ -108,10 +108,23 @@ def test_an_overrun_can_be_reworded_and_extended(it):
     form = open_form(it.console, it.address, "maintenance") | {"text-en": "It takes longer."}
     assert it.console.post(it.address, data=form).status_code == 303
     assert STATUS.get(f"/maintenance/{it.id}")["overrunning"]
+    assert "Downtime after the planned end counts" in read_public_page(it).text
+    assert "a target is still down" in words(it.console.get(it.address))
     form = open_form(it.console, it.address, "maintenance") | {"ends_at": "2026-11-03T13:00"}
+    assert "Downtime counts from 12:00 to 13:00" in words(it.console.post(f"{it.address}/cost", data=form))
     assert it.console.post(it.address, data=form).status_code == 303
     shown = STATUS.get(f"/maintenance/{it.id}")
     assert (shown["phase"], shown["counted"][0]["starts_at"]) == ("running", format_instant(ENDS))
+
+
+def test_the_outage_of_a_removed_target_has_ended_everywhere(it):
+    it.record(state(it.clock(), "down", "api"))
+    it.wait(HOUR)
+    STATUS.request("DELETE", "/targets/api?force=true")
+    it.record(state(it.clock(), "unmeasured", "api"))
+    it.wait(MINUTE, ["shop"])
+    assert read_portal(it, "api").outages == read_console(it, "api").outages != []
+    assert "no longer monitored" in words(it.console.get("/targets/api"))
 
 
 def upgrade(it):

@@ -45,9 +45,9 @@ class CountedTime(Answer):
 
 
 class MaintenanceCost(Answer):
-    counted: list[CountedTime] = Field(description="The coming time that the change adds without notice")
+    counted: list[CountedTime] = Field(description="The time that the change adds without notice")
     credits: dict[str, MoneyText] = Field(
-        description="By currency, how much the credits change if the targets are down for all that time"
+        description="By currency, how credits change if the targets are down for the rest of that time"
     )
 
 

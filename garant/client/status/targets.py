@@ -175,6 +175,7 @@ class TargetDetailsResponse(TargetResponse):
     confirm_down: int | None
     confirm_up: int | None
     query: str | None = None
+    removed_at: TimeText | None = Field(default=None, description="When staff removed the target")
     days: list[DayResponse] = Field(description="The uptime of up to 90 recent days, the oldest first")
     months: list[MonthResponse] = Field(description="The uptime of up to 13 recent months, the newest first")
     outages: list[OutageResponse] = Field(description="The target's outages, the newest first")

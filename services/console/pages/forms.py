@@ -117,7 +117,8 @@ class Form:
         merged, conflicts = merge_fields(opened, self.values, current)
         self.values = merged | {"opened": now.values["opened"]}
         for name in conflicts:
-            self.refuse(name, "form_saved_value", value=now.labels.get(name) or current.get(name) or "–")
+            saved = re.sub(r"^(\d{4}-\d\d-\d\d)T", r"\1 ", current.get(name, ""))  # a date and time
+            self.refuse(name, "form_saved_value", value=now.labels.get(name) or saved or "–")
             self.refuse("", "form_conflict")
 
     def is_unchanged(self, name: str) -> bool:

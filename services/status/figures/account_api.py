@@ -38,9 +38,11 @@ def account_routes(
     signer: Signer | None = None,
     name_target: Callable[[str], str] = lambda _: "",
     read_spans: _ReadSpans = _no_spans,
+    is_gone: Callable[[str], bool] = lambda _: False,
 ) -> APIRouter:
     """The routes for one customer's figures. They show nothing that the customer may not see, so the portal
-    uses them too. The dependency `read_spans` gives the downtime that only monitors reported."""
+    uses them too. The dependency `read_spans` gives the downtime that only monitors reported.
+    `is_gone` says whether a target was removed, which ends its outage."""
     routes, reported = APIRouter(tags=["figures"]), Depends(read_spans)
 
     @routes.get("/accounts/{account}/months/{month}")
@@ -69,7 +71,12 @@ def account_routes(
             for shown in figures.subscriptions:
                 history, reviews = history_of[shown.subscription], CreditReviews(held=held, released=released)
                 certain = without_doubts(history, shown.subscription, spans, reviews)
-                reviewed.append(review_month(history, shown, certain, first_day, figures.as_of))
+                outages = [
+                    one.model_copy(update={"is_ongoing": False}) if all(map(is_gone, one.targets)) else one
+                    for one in shown.outages
+                ]
+                ended = shown.model_copy(update={"outages": outages})
+                reviewed.append(review_month(history, ended, certain, first_day, figures.as_of))
             figures = figures.model_copy(update={"target_names": names, "subscriptions": reviewed})
             if not (signed and signer):
                 return figures

@@ -97,6 +97,7 @@ def combine_parts(
         announced_at > text.announced_at,
         _exclusion_at(starts_at, terms),
         text.edited_at if taking_place else max(part.cancelled_at or 0 for part in parts),
+        first_announced_at=text.announced_at,
         counted=() if counted == merge_overlaps(one[:2] for one in notices) else tuple(counted),
     )
 

@@ -238,13 +238,14 @@ def maintenance_routes(
         if end <= start and (starts_at or ends_at):
             raise InvalidRequest("ends_at: it must end after it begins")
         changed = [replace(one, starts_at=start, ends_at=end) for one in repeat(maintenance, now)]
-        coming, changes_past = preview_notice(projection.state, changed, now)
+        added, changes_past = preview_notice(projection.state, changed, now)
+        coming = [(target, max(since, now), until) for target, since, until in added if until > now]
         totals = Counter[str]()
         if coming or changes_past:
             for one in await asyncio.to_thread(preview_credits, replica, changed, now, coming=coming):
                 totals[one.currency] += one.difference
         credits = {currency: amount for currency, amount in sorted(totals.items()) if amount}
-        counted = _describe_times(merge_overlaps(one[1:] for one in coming))
+        counted = _describe_times(merge_overlaps(one[1:] for one in added))
         return MaintenanceCost.model_validate({"counted": counted, "credits": credits})
 
     return routes

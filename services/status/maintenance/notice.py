@@ -17,7 +17,6 @@ from services.sla.late_facts.service_times import cut_out
 from services.sla.projections.measures.credit_amounts import clip, total_ms
 from services.sla.projections.measures.spans import merge_overlaps
 from services.sla.projections.measures.timeline import (
-    NEVER,
     PlannedMaintenance,
     TimelineState,
     change_maintenance,
@@ -36,18 +35,18 @@ Spans = list[tuple[int, int]]
 def preview_notice(
     state: ProjectionState, announcements: list[MaintenanceAnnounced], now: int
 ) -> tuple[list[ComingOutage], bool]:
-    """Returns the coming time that `announcements` would add without enough notice for some plan, and whether
+    """Returns the time that `announcements` would add without enough notice for some plan, and whether
     they would change which past time is excluded."""
-    coming, changes_past = [], False
+    counted, changes_past = [], False
     for event in announcements:
         old = state.targets[event.target].timeline.maintenance[event.maintenance]
         new, added = change_maintenance(old, event), Spans()
         for rule in _list_rules(event.starts_at, state.terms):
             before, after = _excluded(old, rule), _excluded(new, rule)
-            added += _without(clip(new.spans, now, NEVER), after + _without(old.spans, before))
+            added += _without(new.spans, after + _without(old.spans, before))
             changes_past |= clip(before, 0, now) != clip(after, 0, now)
-        coming += [(event.target, start, end) for start, end in merge_overlaps(added)]
-    return coming, changes_past
+        counted += [(event.target, start, end) for start, end in merge_overlaps(added)]
+    return counted, changes_past
 
 
 async def find_unreviewed(engine: Engine, state: ProjectionState) -> dict[str, int]:

@@ -65,6 +65,8 @@ class Locale(locale.Locale):
             return self.text("excluded_partly")
         if not work.excluded:
             return self.text("excluded_no")
+        if work.overrunning:
+            return self.text("excluded_overrun")
         return self.text("excluded_limited" if work.exclusion == "limited" else "excluded_yes")
 
     def time(self, ms: int, zone_name: str, id: str = "") -> Markup:

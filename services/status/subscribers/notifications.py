@@ -93,6 +93,7 @@ def _about(site: Site, group: tuple[Announcement, ...], language: Language) -> m
             began_as_announced = (
                 subject.shown_phase == "running" and subject.announced_at <= subject.starts_at
             )
+            is_back = subject.resumed and subject.shown_phase == "announced"  # perhaps with the same times
             return messages.MaintenanceUpdate(
                 phase=subject.shown_phase,
                 starts_at=format_instant(subject.starts_at),
@@ -100,7 +101,7 @@ def _about(site: Site, group: tuple[Announcement, ...], language: Language) -> m
                 components=_names(site, subject.components, language, subject.scope),
                 title=_clip(subject.title.get(language, "")),
                 paragraphs=_paragraphs(subject.text.get(language, "")),
-                moved=subject.moved and not began_as_announced,
+                moved=subject.moved and not began_as_announced and not is_back,
             )
         case Correction():
             components, periods = merge_corrections(site, group)

@@ -39,6 +39,7 @@ from services.status.targets.import_routes import import_routes
 from services.status.targets.latest_results import LatestResults, Results
 from services.status.targets.reference_hosts import reference_routes
 from services.status.targets.target_locations import kafka_locations
+from services.status.targets.target_name import name_of_target
 from services.status.targets.target_view import TargetView, TargetViews, page_components
 from shared.calendar import local_date
 from shared.clock import Clock
@@ -150,6 +151,8 @@ def target_routes(
             "confirm_down": view.settings and view.settings.confirm_down,
             "confirm_up": view.settings and view.settings.confirm_up,
             "query": view.settings.query if isinstance(view.settings, TargetConfigured) else None,
+            "name": name_of_target(projection.state, target) or target,
+            "removed_at": None if view.source else projection.state.removed.get(target),
             "days": [{"day": one.day, **_uptime(one.figure)} for one in history.days],
             "months": [
                 {"month": f"{one.month:%Y-%m}", "met": one.met, "promised_percent": one.target_percent}
