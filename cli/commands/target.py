@@ -222,7 +222,7 @@ def _read_reference_hosts(typed: str) -> list[str]:
 @click.argument("hosts", nargs=-1)
 @json_option
 def set_reference_hosts(hosts: tuple[str, ...], as_json: bool) -> None:
-    """Show or replace the hosts with which agents test their own network.
+    """Show or replace the hosts by which agents test their network.
 
     HOSTS are servers that others run, each like dns.example:53. The word "none" removes them all.
     """

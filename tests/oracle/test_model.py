@@ -11,7 +11,7 @@ from tests.oracle.clock import HOUR, day_start, parse, show
 from tests.oracle.model import emitted_events
 from tests.oracle.random_histories import history, probe_history
 from tests.oracle.random_support_histories import support_history
-from tests.oracle.target_states import judge_slot, state_changes, uptime_events
+from tests.oracle.target_states import WEAK_VOTES, judge_slot, state_changes, uptime_events
 
 Line = dict[str, Any]
 ALWAYS = {"MonthClosed", "CreditGranted", "CreditAdjusted", "TermsNoticeDue", "EventRejected"}
@@ -126,7 +126,8 @@ def test_the_changes_of_state_add_up_to_the_timeline() -> None:
     votes: dict[int, dict[tuple[str, str], str]] = {}
     for line in lines:
         if (event := line["event"])["type"] == "ProbeResult":
-            votes.setdefault(parse(event["slot"]), {})[event["check"], event["location"]] = event["outcome"]
+            outcome = WEAK_VOTES.get(event["error"], event["outcome"])
+            votes.setdefault(parse(event["slot"]), {})[event["check"], event["location"]] = outcome
     merged: list[tuple[int, str]] = []
     for at in sorted(published):
         if not merged or merged[-1][1] != published[at]:
