@@ -31,7 +31,7 @@ metadata:
     strimzi.io/cluster: garant
     app.kubernetes.io/part-of: garant
   annotations:
-    garant.ch/what: The targets and locations that staff have added. A record without a value removes what its key
+    garant.ch/what: Staff's targets, locations and reference hosts. A record without a value removes what its key
       names.
     garant.ch/key: target
 spec:
