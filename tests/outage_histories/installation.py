@@ -93,7 +93,7 @@ class Installation:
 
         def make_consumer(*arguments):
             consumer = EventConsumer(*arguments)
-            consumer.caught_up, consumer.read_to_end = True, AsyncMock()
+            consumer.caught_up, consumer.read_to_end, consumer.problems = True, AsyncMock(), list
             self.projection.consumed_until = None
             return consumer
 
@@ -104,7 +104,7 @@ class Installation:
             )
             return publisher
 
-        self.written.check_soon = self._read_texts
+        self.written.check_soon, self.written._is_resting = self._read_texts, True
         self._read_texts()
         with patch.multiple(
             app,
@@ -116,7 +116,13 @@ class Installation:
             EventConsumer=make_consumer,
             EventPublisher=make_publisher,
         ):
-            parts = StatusSettings(token=TOKEN), self.projection.config, own_kafka(), self.engine, self.folder
+            parts = (
+                StatusSettings(token=TOKEN, support_url=f"http://127.0.0.1:{CLOSED_PORT}"),
+                self.projection.config,
+                own_kafka(),
+                self.engine,
+                self.folder,
+            )
             asyncio.run(app._run(*parts, self.clock))
         return built.api
 

@@ -153,6 +153,7 @@ def test_maintenance_that_lost_its_notice_waits_for_one_decision(it, choice, cre
     garant("maintenance cancel", it.id)
     assert close_month(it) == {"shop/uptime/2026-11": "12.50"}
     assert upgrade(it) == {it.id: 2 * HOUR}
+    assert "lost its notice when it was changed, so 2" in words(it.console.get("/today"))
     assert "CHF 8.33 less in credits" in words(it.console.get(it.address))
     form = open_form(it.console, it.address, "review")
     assert it.console.post(f"{it.address}/review", data=form | choice).status_code == 303
