@@ -92,7 +92,9 @@ def change_maintenance(
 def cancel_maintenance(maintenance: str, **notify: Any) -> None:
     """Cancel maintenance, or end it now if it has begun."""
     before = STATUS.call(GET_MAINTENANCE, maintenance)
-    _print(STATUS.call(CANCEL_MAINTENANCE, maintenance, **_audience(before, notify)))
+    # Subscribers may know of the maintenance, even if its last change was silent.
+    audience = _audience(before, notify) | {"notify_subscribers": notify["notify_subscribers"]}
+    _print(STATUS.call(CANCEL_MAINTENANCE, maintenance, **audience))
 
 
 @app.command("restore")

@@ -25,7 +25,7 @@ ProbeOutcome = Literal["up", "down", "unknown"]
 PRESUMED_UP = "monitor: reports no outage, so presumed up"
 """The error text of an "unknown" result that counts as up if no location voted up or down on its check."""
 STILL_UP = f"{PRESUMED_UP} as before"
-"""Like `PRESUMED_UP`, but it ends no outage, because the agent that saw the outage may only be away."""
+"""Like `PRESUMED_UP`, but it ends no outage, because the location that saw the outage may only be away."""
 RoundTripTime = Annotated[int, Meta(le=86_400_000_000)]
 """The round-trip time of a check, in microseconds."""
 RequestCount = Annotated[int, Meta(ge=0, le=2**63 - 1)]

@@ -195,17 +195,19 @@ def vote(
     has_outage: bool,
     has_agents: bool,
     is_alone: bool,
+    is_reported: bool = False,
 ) -> tuple[ProbeOutcome, str | None]:
     """A monitor's vote on a target, as (outcome, error text). A monitor that reports no outage has measured
     nothing, so it votes "up" only if it `is_alone`, where it can outvote nobody. If it sends no heartbeats,
-    it could be dead rather than quiet, so it does not even stand in for agents that have stopped."""
+    it could be dead rather than quiet, so it does not even stand in for agents that have stopped. It
+    ends no outage that an agent may have seen, or that `is_reported` by a monitor which has gone silent."""
     if silence is not None:
         return "unknown", silence
     if has_outage:
         return "down", REPORTED_BY + product
     if has_agents and location.silent_after_s is None:
         return "unknown", NO_OUTAGE_REPORTED
-    return ("up", None) if is_alone else ("unknown", STILL_UP if has_agents else PRESUMED_UP)
+    return ("up", None) if is_alone else ("unknown", STILL_UP if has_agents or is_reported else PRESUMED_UP)
 
 
 def find_lone_monitors(because: Sequence[Evidence]) -> tuple[str, ...]:

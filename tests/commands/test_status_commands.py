@@ -149,6 +149,6 @@ def test_maintenance_keeps_its_audience_unless_an_option_is_given(command, monke
         raise OperatorError(str([sent["notify_customers"], sent["notify_subscribers"]]))
 
     monkeypatch.setattr(type(STATUS), "call", refuse)
-    assert refusal(f"maintenance {command}") == "[True, False]"
+    assert refusal(f"maintenance {command}") == ("[True, None]" if "cancel" in command else "[True, False]")
     assert refusal(f"maintenance {command} --no-notify") == "[None, False]"
     assert refusal(f"maintenance {command} --notify-customers") == "[True, None]"

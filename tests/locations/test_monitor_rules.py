@@ -8,7 +8,7 @@ import random
 import pytest
 
 from garant.events import MAX_CHANGES, LocationHeard
-from garant.events.probe import STILL_UP
+from garant.events.probe import PRESUMED_UP, STILL_UP
 from garant.time import HOUR, MINUTE, SECOND, Instant
 from shared.locations import monitors
 from shared.locations.formats import read_call
@@ -230,3 +230,9 @@ def test_every_kind_of_repeat_renews_an_outage_and_only_a_monitor_that_repeats_n
     alert = alert_after(("down", 10, 10), repeat, monitor=monitor)
     assert [monitors.has_expired(alert, monitor, at * MINUTE) for at in (35, 36)] == [False, True]
     assert not monitors.has_expired(alert, KUMA, 999 * HOUR)
+
+
+@pytest.mark.parametrize(("is_reported", "error"), [(False, PRESUMED_UP), (True, STILL_UP)])
+def test_a_monitor_ends_no_outage_that_another_one_has_not_ended(is_reported, error):
+    options = {"has_outage": False, "has_agents": False, "is_alone": False, "is_reported": is_reported}
+    assert monitors.vote(location("gatus", "json"), "Gatus", None, **options) == ("unknown", error)

@@ -62,6 +62,8 @@ def test_customers_hear_of_a_hidden_targets_overrun_and_subscribers_do_not(it):
     assert turn(it, "own", "down", STARTS) == (["running"], ["running"])
     assert dispatch(it, ENDS) == (["done"], [])
     assert dispatch(it, ENDS + 5 * MINUTE) == ([], ["overrunning"])
+    (post,) = (row.body for row in rows(it.engine, notifications) if "/overrunning/" in row.id)
+    assert [target for part in post["parts"] for target in part["targets"]] == ["own"]
     assert turn(it, "own", "up", ENDS + HOUR) == ([], ["done"])
     assert dispatch(it) == ([], [])
 

@@ -188,23 +188,34 @@ class Intake:
             schedule.restart({one.interval_s * SECOND for one in targets}, clock.now_ms())
             await asyncio.sleep(clock.until((clock.now_ms() // SECOND + 1) * SECOND))
             slots = sorted(schedule.due(clock.now_ms()))
+            reported = {name for one in voting if slots for name in self._match_open_alerts(one)[1].values()}
             votes = [
                 (location.location, SlotResults(Instant(due.slot_ms), results))
                 for due in slots
                 for location in voting
-                if (results := tuple(self._list_votes(location, due.interval_ms)))
+                if (results := tuple(self._list_votes(location, due.interval_ms, reported)))
             ]
             if (votes or self.assignments.undeclared) and not self.read_problem():
                 with suppress(Unavailable):  # `_publishing` has logged the error
                     await self._publish(votes)
 
-    def _list_votes(self, location: LocationConfigured, interval_ms: int) -> Iterator[CheckOutcome]:
+    def _match_open_alerts(
+        self, location: LocationConfigured
+    ) -> tuple[list[MonitorReported], dict[str, str]]:
+        """The monitor's alerts that have not ended, and the target of each alert's name that has one."""
+        alerts = [one for one in self.heard.alerts(location).values() if monitors.is_down(one, location)]
+        targets = self.assignments.targets_of(location.location)
+        return alerts, monitors.match_names((one.name for one in alerts), location, targets)
+
+    def _list_votes(
+        self, location: LocationConfigured, interval_ms: int, reported: set[str]
+    ) -> Iterator[CheckOutcome]:
+        """The monitor's votes. `reported` has the targets about which any monitor has an open alert."""
         targets, product = (
             self.assignments.targets_of(location.location),
             FORMATS[location.monitor or ""].product,
         )
-        alerts = [one for one in self.heard.alerts(location).values() if monitors.is_down(one, location)]
-        matched = monitors.match_names((one.name for one in alerts), location, targets)
+        alerts, matched = self._match_open_alerts(location)
         firing = (one for one in alerts if not monitors.has_expired(one, location, self._clock()))
         down = {matched.get(one.name) for one in firing}
         expired = set(matched.values()) - down
@@ -220,6 +231,7 @@ class Intake:
                     has_outage=name in down,
                     has_agents=has_agents,
                     is_alone=len(target.locations) == 1,
+                    is_reported=name in reported,
                 )
                 required = (one.check for one in target.checks if one.required)
                 yield from (CheckOutcome(name, check, outcome, None, error) for check in required)

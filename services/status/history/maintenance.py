@@ -53,13 +53,14 @@ def planned_maintenance(
         text = texts.get(name, NO_TEXT)
         scope = complete_maintenance(config, text.scope, announced)
         chosen = set(choose(scope))
-        if histories := [one for target, one in announced.items() if target in chosen]:
+        by_target = {target: one for target, one in announced.items() if target in chosen}
+        if histories := by_target.values():
             # Thousands of targets usually have the same times, which need to be combined only once.
             parts = [part for part, _ in groupby(one.timeline.maintenance[name] for one in histories)]
             announced_at = max(one.announced_at[name] for one in histories)
             window = combine_parts(name, parts, tuple(scope.components), announced_at, now, terms, text)
             window = replace(window, scope=scope, resumed=any(name in one.resumed for one in histories))
-            found[name] = mark_overrun(window, name, histories, now)
+            found[name] = mark_overrun(window, name, by_target, now)
     return dict(sorted(found.items(), key=lambda one: (-one[1].starts_at, one[1].id)))
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -96,16 +96,18 @@ def find_recovery(history: TargetHistory, maintenance: str, now: int) -> int:
 
 
 def mark_overrun(
-    window: MaintenanceWindow, maintenance: str, targets: Iterable[TargetHistory], now: int
+    window: MaintenanceWindow, maintenance: str, targets: Mapping[str, TargetHistory], now: int
 ) -> MaintenanceWindow:
     """Adds to the window of a maintenance that has ended whether its `targets` are back up."""
     if window.phase is not Phase.DONE:
         return window
-    recovered_at, overruns_at = 0, NEVER
-    for one in targets:
+    recovered_at, overruns_at, down = 0, NEVER, set[str]()
+    for target, one in targets.items():
         if up_at := find_recovery(one, maintenance, now):
             recovered_at, due_at = max(recovered_at, up_at), window.ends_at + one.grace_ms(window.ends_at)
             overruns_at = min(overruns_at, due_at if due_at <= up_at else NEVER)
+            down |= {target} if up_at == NEVER else set()
     if recovered_at < NEVER:
         return replace(window, recovered_at=recovered_at, overruns_at=overruns_at)
-    return replace(window, awaits_recovery=True, overrunning=now >= overruns_at, overruns_at=overruns_at)
+    window = replace(window, awaits_recovery=True, still_down=frozenset(down))
+    return replace(window, overrunning=now >= overruns_at, overruns_at=overruns_at)

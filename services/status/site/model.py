@@ -334,6 +334,8 @@ class MaintenanceWindow(Struct, frozen=True):
     """When the last of the targets that were down at `ends_at` was seen up (ms), or 0."""
     counted: tuple[tuple[int, int], ...] = ()
     """If only a part of the maintenance is excluded: the other parts (ms), in which downtime counts."""
+    still_down: frozenset[str] = frozenset()
+    """The targets for which the maintenance `awaits_recovery`."""
     first_announced_at: int = 0
     """When a maintenance that was `moved` was first announced (ms)."""
     resumed: bool = False

@@ -82,6 +82,8 @@ def find_parts(
         scope, ids, targets = post.scope, post.components, post.scope.hidden
     if (affected := affected_targets(scope, ids, targets)) is None:
         return None
+    if isinstance(post, MaintenanceWindow) and post.overrunning:
+        affected &= post.still_down  # the other customers' service is back
     named = ((id, scope.components[id]) for id in ids if id in scope.components)
     parts = [AffectedPart(one.name, affected.intersection(one.targets), id) for id, one in named]
     others = sorted(affected.difference(*(part.targets for part in parts)))

@@ -16,7 +16,6 @@ from msgspec import Struct
 from garant.errors import OperatorError
 from garant.events import ProbeOutcome, ProbeResults, TargetDeclared
 from garant.events.codec import Undecodable, decode_probe_event
-from garant.events.probe import PRESUMED_UP
 from garant.time import MINUTE
 from services.sla.projections.states.uptime_projection import MAX_CLOCK_AHEAD
 from shared.clock import Clock
@@ -24,6 +23,7 @@ from shared.kafka.idle_fetches import LONG_WAIT_MS
 from shared.kafka.permissions import explain_error
 from shared.kafka.reconnect import Reconnector
 from shared.kafka.topic_reader import KafkaRecord, RecordsUnreadable, follow_partitions, list_partitions
+from shared.locations.monitors import NO_OUTAGE_REPORTED
 from shared.settings import KafkaSettings
 from shared.targets.checks import TRIAL_PREFIX
 from shared.targets.reference_hosts import OWN_REFERENCES_HEADER
@@ -164,7 +164,7 @@ class LatestResults:
             if before is None or not slot < before.slot <= plausible_until:
                 runs = before.runs if before else ()
                 # An agent's "unknown" says nothing about the target, but a monitor's ends its alert.
-                if one.outcome != "unknown" or (one.error or "").startswith(PRESUMED_UP):
+                if one.outcome != "unknown" or (one.error or "").startswith(NO_OUTAGE_REPORTED):
                     runs = _add_run(runs, Run(one.outcome, slot, slot, now), self._interval_of(one.target))
                 found[location, one.check] = LatestResult(slot, one.outcome, one.rtt_us, one.error, runs)
 

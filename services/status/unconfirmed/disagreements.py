@@ -10,6 +10,7 @@ import asyncio
 import secrets
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
+from functools import partial
 from typing import Any
 
 from fastapi import APIRouter
@@ -20,7 +21,7 @@ from garant.client.conditions import ConditionCase
 from garant.client.status.locations import Disagreement
 from garant.time import DAY, HOUR, MINUTE, SECOND
 from services.sla.figures.present_timelines import REPORT_OVERDUE_MS
-from services.sla.projections.measures.spans import merge_overlaps
+from services.sla.projections.measures.maintenance import excluded_time
 from services.sla.projections.measures.timeline import TimelineCorrection, TimelineState, spans_between
 from services.status.history.projection import PageProjection, ProjectionState
 from services.status.tables import disagreements
@@ -30,6 +31,7 @@ from shared.clock import Clock
 from shared.conditions.declarations import Finding
 from shared.database import lock_name, read_transaction, upsert_all, write_transaction
 from shared.requests.status.locations import Dismissal
+from shared.terms.rules import terms_of_month
 from shared.web.api import Text
 
 _KEPT_MS = 7 * DAY
@@ -92,11 +94,12 @@ def _store(engine: Engine, failures: Sequence[_Failure]) -> Sequence[Row[Any]]:
 
 
 def _list_undecided(state: ProjectionState, row: Row[Any], now: int) -> list[ReportedSpan]:
-    """The parts of a disagreement that count as uptime, and are not maintenance, corrected or excluded."""
+    """The parts of a disagreement that count as uptime, and are neither corrected nor excluded."""
     if row.is_dismissed or row.target not in state.targets:
         return []
     line = state.targets[row.target].timeline
-    planned = merge_overlaps(span for one in line.maintenance.values() for span in one.spans)
+    terms_of = partial(terms_of_month, state.terms.as_promised().on)
+    planned = excluded_time(line, row.starts_at, row.ends_at, state.terms.zone, terms_of)
     # Staff's corrections are left out only afterwards, so that even a short remainder is listed.
     hidden = [TimelineCorrection(0, start, end, "unmeasured", 0) for start, end in planned]
     measured = replace(line, through=line.observed_until + REPORT_OVERDUE_MS, corrections=hidden)

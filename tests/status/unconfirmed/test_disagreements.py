@@ -9,18 +9,32 @@ from msgspec.structs import replace
 
 from garant.events import Check, ProbeResult, TargetConfigured
 from garant.events.codec import encode
-from garant.events.probe import PRESUMED_UP
 from garant.time import HOUR, MINUTE, parse_instant
 from services.status.targets.latest_results import LatestResults
 from services.status.unconfirmed.disagreements import disagreement_routes, find_disagreements, interval_of
+from shared.locations.monitors import NO_OUTAGE_REPORTED
 from shared.settings import KafkaSettings
-from tests.sla.story import announced, corrected, instant, maintenance_cancelled, observed, state
+from tests.sla.story import (
+    announced,
+    corrected,
+    instant,
+    maintenance_cancelled,
+    observed,
+    published,
+    state,
+    terms_with,
+)
 from tests.status.projected_page import ProjectedPage
 
 START = instant("2026-11-02 00:00")
 CHECKS = Check("tcp:443", True), Check("tcp:80", True), Check("icmp", False)
 LOCATIONS = "bern", "paris", "rome"
-VOTES = {"u": ("up", None), "d": ("down", "refused"), "p": ("unknown", PRESUMED_UP), "k": ("unknown", "x")}
+VOTES = {
+    "u": ("up", None),
+    "d": ("down", "refused"),
+    "p": ("unknown", NO_OUTAGE_REPORTED),
+    "k": ("unknown", "x"),
+}
 
 
 def at(minute):
@@ -208,10 +222,12 @@ async def test_a_disagreement_waits_for_an_overdue_sla_service(engine):
     assert await service.listed() == [(100, 120)]
 
 
-async def test_time_under_maintenance_is_no_disagreement(engine):
+async def test_excluded_maintenance_is_no_disagreement(engine):
     service = Service(engine)
     service.page.record(announced(at(12), at(60)))
     service.probe(range(10, 40), "du")
+    assert await service.cases() != []
+    service.page.record(published(terms_with(excluded=True, notice_hours=0)))
     assert await service.cases() == []
     service.page.record(maintenance_cancelled(at(30)))
     assert await service.listed() == [(30, 40)]
