@@ -10,7 +10,8 @@ from markupsafe import escape
 
 from garant.client import STATUS, SUPPORT
 from garant.client.conditions import ConditionCase
-from garant.time import MINUTE, format_instant
+from garant.client.status.page import GET_PAGE
+from garant.time import DAY, MINUTE, format_instant
 from services.console.staff import conditions
 from shared.clock import wall_clock
 from shared.conditions.declarations import group_findings
@@ -66,6 +67,14 @@ def test_every_condition_shows_once_on_its_page(console, findings, target, reque
     request.addfinalizer(lambda: SUPPORT.post(f"/tickets/{ticket}/withdraw", {}))
     credit = grant_credit()["credit"]
     subjects = {"targets": target, "locations": "linked", "tickets": ticket, "credits": credit}
+    times = {
+        "starts_at": format_instant(wall_clock() + 90 * DAY),
+        "ends_at": format_instant(wall_clock() + 91 * DAY),
+    }
+    plan = {"title": {"en": "Linked"}, "text": {"en": "Linked."}, "notify_subscribers": False, **times}
+    plan["components"] = [STATUS.call(GET_PAGE).components[0].component]
+    subjects["status-page"] = STATUS.post("/maintenance", plan)["maintenance"]
+    STATUS.delete(f"/maintenance/{subjects['status-page']}?notify_subscribers=false")
     for name, kind in KINDS.items():
         subject = (
             "demo-app" if "/subscriptions/" in kind.page else subjects.get(kind.page.split("/")[1], "demo")
