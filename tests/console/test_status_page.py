@@ -156,8 +156,6 @@ def test_maintenance_is_planned_by_keyboard_and_cancelled(olga: Page, installati
     assert planned["notify_customers"]
     olga.locator("#maintenance").get_by_role("checkbox", name="Affected customers").uncheck()
     olga.get_by_role("button", name="Save").click()
-    olga.get_by_label("Yes, it lasts").check()
-    olga.get_by_role("button", name="Save").click()
     expect(olga.get_by_text("Saved.")).to_be_visible()
     assert not STATUS.get(f"/maintenance/{planned['maintenance']}")["notify_customers"]
     olga.get_by_role("button", name="Cancel maintenance").click()

@@ -115,7 +115,7 @@ def test_a_pipeline_repeats_its_commands(page, topics, monkeypatch, tmp_path):
     assert (repeated.stdout, "not today's default" in repeated.stderr) == (unchanged, True)
     assert 'locations: ["zurich"] -> ["paris"]' in refusal(add, "--location=paris")
     assert "page_group" in refusal(add, "--not-public")
-    assert "already" in refusal(add.removesuffix("--if-changed"))
+    assert "the name is taken" in refusal(add.removesuffix("--if-changed"))
     assert len(on_topic(topics)) == 1
 
     garant("target change mueller --name Meier --not-public")
