@@ -383,7 +383,7 @@ def test_a_state_that_does_not_follow_from_the_results_is_wrong(example: Example
 
 @pytest.mark.parametrize("seed", range(4))
 def test_the_verifiers_timeline_is_that_of_the_model(seed: int) -> None:
-    history = probe_history(seed)
+    history = probe_history(2 * seed)  # odd seeds have a monitor, which no fault test has
     changes = {
         parse(event["at"]): event["state"]
         for _, event in uptime_events(history)
