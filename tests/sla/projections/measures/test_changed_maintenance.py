@@ -7,8 +7,9 @@ import pytest
 from garant.events import RulesCorrected
 from garant.terms import Maintenance
 from garant.time import MINUTE
+from services.sla.projections.measures.timeline import change_maintenance
 from tests.sla.other_terms import promise, subscribed, uptime
-from tests.sla.story import announced, maintenance_cancelled, months, observed, state
+from tests.sla.story import announced, instant, maintenance_cancelled, months, observed, state
 
 MARKER = "marker"
 
@@ -75,6 +76,14 @@ def test_time_that_has_passed_stays_excluded_when_the_rest_is_postponed():
         == (60, 80)
     )
     assert run(("08:00", "20:00", "22:00")) == (0, 140)
+
+
+def test_a_target_is_under_maintenance_in_the_passed_time_and_in_the_new_time():
+    planned = None
+    for times in (("10:00", "12:00", "08:00"), ("10:00", "13:00", "09:00"), ("20:00", "22:00", "12:30")):
+        planned = change_maintenance(planned, announced(*map(on_tenth, times)))
+    spans = ("10:00", "12:30"), ("20:00", "22:00")
+    assert planned.spans == [(instant(on_tenth(start)), instant(on_tenth(end))) for start, end in spans]
 
 
 def test_an_id_that_is_used_again_keeps_the_earlier_maintenance():
