@@ -19,11 +19,15 @@ from shared.locations.protocol import INSTALL_PATH, PATH_PREFIX
 
 _ROOT = Path(__file__).parents[3]
 _OWN_PACKAGES = ("cli", "garant", "services", "shared")
-_DATA_FILES = ("services/probe/conditions.toml", "shared/conditions/conditions.toml")
+_DATA_FILES = (
+    "services/probe/conditions.toml",
+    "shared/conditions/conditions.toml",
+    "shared/locales/en.toml",
+)
 _LIBRARIES = (
     *("certifi", "chardet", "click", "cryptography", "dnspython", "h2", "httpcore", "httptools", "idna"),
-    *("msgspec", "prometheus-client", "pydantic", "pydantic-settings", "pyyaml", "requests", "starlette"),
-    *("structlog", "tzdata", "uvicorn", "webencodings"),
+    *("markupsafe", "msgspec", "prometheus-client", "pydantic", "pydantic-settings", "pyyaml", "requests"),
+    *("starlette", "structlog", "tzdata", "uvicorn", "webencodings"),
 )
 """The libraries that an agent imports. The wheel pins them to the versions that the receiver runs with."""
 
