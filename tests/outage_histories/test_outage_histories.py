@@ -14,6 +14,7 @@ import os
 
 import pytest
 
+from garant.time import DAY
 from tests.effort import tries
 from tests.outage_histories.history import STEPS, History
 from tests.outage_histories.installation import running_installation
@@ -24,6 +25,7 @@ pytestmark = pytest.mark.slow
 @pytest.mark.parametrize("seed", range(int(os.environ.get("GARANT_OUTAGE_HISTORIES", tries(16)))))
 def test_pages_agree_after_each_step_and_a_reversal_restores_the_figures(tmp_path, seed):
     with running_installation(tmp_path) as installation:
+        installation.wait(DAY)  # a subscription keeps no trace of a target that it loses on its first day
         history = History(installation, seed)
         try:
             for step in ["plan", "wait", *history.rng.choices(STEPS, k=40)]:
