@@ -188,12 +188,17 @@ class Intake:
             schedule.restart({one.interval_s * SECOND for one in targets}, clock.now_ms())
             await asyncio.sleep(clock.until((clock.now_ms() // SECOND + 1) * SECOND))
             slots = sorted(schedule.due(clock.now_ms()))
-            reported = {name for one in voting if slots for name in self._match_open_alerts(one)[1].values()}
+            alerts = {one.location: self._match_open_alerts(one) for one in voting} if slots else {}
+            reported = {target for _, matched in alerts.values() for target in matched.values()}
             votes = [
                 (location.location, SlotResults(Instant(due.slot_ms), results))
                 for due in slots
                 for location in voting
-                if (results := tuple(self._list_votes(location, due.interval_ms, reported)))
+                if (
+                    results := tuple(
+                        self._list_votes(location, due.interval_ms, *alerts[location.location], reported)
+                    )
+                )
             ]
             if (votes or self.assignments.undeclared) and not self.read_problem():
                 with suppress(Unavailable):  # `_publishing` has logged the error
@@ -208,14 +213,19 @@ class Intake:
         return alerts, monitors.match_names((one.name for one in alerts), location, targets)
 
     def _list_votes(
-        self, location: LocationConfigured, interval_ms: int, reported: set[str]
+        self,
+        location: LocationConfigured,
+        interval_ms: int,
+        alerts: list[MonitorReported],
+        matched: dict[str, str],
+        reported: set[str],
     ) -> Iterator[CheckOutcome]:
-        """The monitor's votes. `reported` has the targets about which any monitor has an open alert."""
+        """Yields the monitor's votes. `alerts` and `matched` come from `_match_open_alerts`, and `reported`
+        has the targets about which any monitor has an open alert."""
         targets, product = (
             self.assignments.targets_of(location.location),
             FORMATS[location.monitor or ""].product,
         )
-        alerts, matched = self._match_open_alerts(location)
         firing = (one for one in alerts if not monitors.has_expired(one, location, self._clock()))
         down = {matched.get(one.name) for one in firing}
         expired = set(matched.values()) - down

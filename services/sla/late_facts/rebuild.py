@@ -44,7 +44,7 @@ def rebuild_timeline(
 ) -> Timeline:
     """Rebuilds a target's timeline up to `through` (ms), as if the `withheld` events had not been backdated.
     If a `TargetsObserved` event is withheld, the timeline ends with the probes' data, at `probed_through`.
-    `true` says from where on the corrected rules apply."""
+    The history `true` gives the position of the marker `RulesCorrected`."""
     target, corrected = Timeline(through=through), False
     for fact in facts:
         if true.rules_corrected and not corrected and fact.offset > true.marker_offset:
@@ -65,7 +65,7 @@ def rebuild_timeline(
                     record_exclusion(target, event)
             case events.MaintenanceAnnounced():
                 event = event if counts else replace(event, announced_at=recorded_at)
-                if counts or _leaves_the_past(target, event, corrected=corrected):
+                if counts or _changes_only_later_time(target, event, corrected=corrected):
                     timeline.announce_maintenance(target, event, corrected=corrected)
             case events.MaintenanceCancelled() if event.maintenance in target.maintenance:
                 timeline.cancel_maintenance(target, event if counts else replace(event, at=recorded_at))
@@ -74,8 +74,10 @@ def rebuild_timeline(
     return target
 
 
-def _leaves_the_past(target: Timeline, event: events.MaintenanceAnnounced, *, corrected: bool) -> bool:
-    """Whether an announcement concerns only later time, as a new end of a running maintenance does."""
+def _changes_only_later_time(
+    target: Timeline, event: events.MaintenanceAnnounced, *, corrected: bool
+) -> bool:
+    """Whether an announcement leaves all earlier time as it was, as extending a running maintenance does."""
     old, at = target.maintenance.get(event.maintenance), event.announced_at
     if old is None or not corrected or event.starts_at >= at:
         return event.starts_at >= at

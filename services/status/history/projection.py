@@ -508,7 +508,8 @@ class PageProjection:
         choose: Callable[[Scope], Iterable[str]] = lambda scope: scope.targets,
         only: str | None = None,
     ) -> dict[str, MaintenanceWindow]:
-        """Every maintenance, or `only` one, by the id in its events. See the function of this name."""
+        """Returns every maintenance by the id in its events, or just the one whose id is `only`. `choose`
+        selects the targets of a scope that count."""
         announced = find_announced(self.state.targets, only)
         return planned_maintenance(self.config, announced, now_ms, self.state.terms, texts, choose)
 

@@ -50,9 +50,11 @@ def preview_notice(
 
 
 async def find_unreviewed(engine: Engine, state: ProjectionState) -> dict[str, int]:
-    """By maintenance, the longest downtime of a target that counts only because release 0.6.0 or an earlier
-    one dropped the notice at a change. A maintenance that staff have reviewed is left out: only a review is
-    stored after its end. Raises DBAPIError."""
+    """Finds the maintenance that lost its notice under an earlier release, and that staff have not reviewed.
+
+    Returns, by id, the longest downtime (ms) that this causes for one of its targets. A change that was
+    stored after a maintenance's end is its review. Raises DBAPIError.
+    """
     lost = sorted(_find_lost_downtime(state), key=lambda one: total_ms(one[2]))
 
     def read() -> dict[str, list[Row[Any]]]:
