@@ -12,7 +12,6 @@ from socket import gethostname
 from zlib import crc32
 
 import click
-import yaml
 from msgspec.structs import replace
 from rich.console import Console
 
@@ -222,9 +221,8 @@ def _status_environment(home: Path, settings: LocalSettings, *, empty: bool) -> 
     }
     if settings.public_apart:
         env["GARANT_STATUS_ORIGIN_PORT"] = str(settings.origin_port)
-    if settings.probes:
-        env["GARANT_STATUS_CONFIG"] = str(_write_status_page(home, settings.probes))
-    elif empty:
+    _adopt_generated_page(home, settings)
+    if settings.probes or empty:
         env["GARANT_STATUS_CONFIG"] = str(own_file(home, "status.yaml"))
     if page := os.environ.get("GARANT_STATUS_CONFIG") or env.get("GARANT_STATUS_CONFIG"):
         with suppress(ConfigurationInvalid):  # the service reports this itself, and the others can run
@@ -232,17 +230,19 @@ def _status_environment(home: Path, settings: LocalSettings, *, empty: bool) -> 
     return env
 
 
-def _write_status_page(home: Path, probes: Path) -> Path:
-    """Writes a local-only status page configuration with every target in `probes`, and returns its path."""
-    components = [
-        {"id": f"c{number}", "name": target.name, "targets": [target.target]}
-        for number, target in enumerate(load(probes).targets, 1)
-    ]
-    group = {"id": "all", "components": components} if components else {"id": "all"}
-    page = {"vendor": "Garant", "product": "Garant", "groups": [group]}
-    path = home / "status-page.yaml"
-    path.write_text(yaml.safe_dump(page, allow_unicode=True, sort_keys=False))
-    return path
+def _adopt_generated_page(home: Path, settings: LocalSettings) -> None:
+    """Turns the page that releases up to 0.6.0 generated from GARANT_PROBES into the user's status.yaml, so
+    that a page that is public keeps its components. A generated page that nobody saw is deleted."""
+    generated, own = home / "status-page.yaml", home / "status.yaml"
+    named = os.environ.get("GARANT_STATUS_CONFIG")
+    if not generated.exists() or (named and Path(named).resolve() == generated.resolve()):
+        return
+    if named or not settings.probes:
+        generated.unlink()
+        return
+    if own.exists():
+        own.rename(home / "status.yaml.unused")
+    generated.rename(own)
 
 
 def _write_demo_probes(home: Path, demo: DemoSettings) -> Path:

@@ -45,17 +45,32 @@ def test_the_status_page_shows_the_demonstration(
     assert "GARANT_STATUS_PUBLIC_URL" not in status(tmp_path).env
 
 
-def test_with_other_probes_it_shows_their_targets_until_somebody_chooses_what_is_public(
+def test_with_other_probes_it_shows_no_target_that_nobody_chose(
     tmp_path: Path, clean_environment: pytest.MonkeyPatch
 ) -> None:
     probes = tmp_path / "agent.yaml"
     probes.write_text(PROBES)
-    (component,) = load(Path(status(tmp_path, probes=probes).env["GARANT_STATUS_CONFIG"])).components
-    assert component.targets == ("inner-name-1",)
-    assert component.name["fr"] == "Boutique: <b>à côté</b>"
-    assert "inner" not in component.id
-    clean_environment.setenv("GARANT_STATUS_CONFIG", "page.yaml")
+    assert load(Path(status(tmp_path, probes=probes).env["GARANT_STATUS_CONFIG"])).components == ()
+
+    clean_environment.setenv("GARANT_STATUS_CONFIG", "mine.yaml")
     assert "GARANT_STATUS_CONFIG" not in status(tmp_path, probes=probes).env
+
+
+@pytest.mark.parametrize("was_public", [True, False])
+def test_a_generated_page_keeps_its_components_if_it_was_public_and_gains_none(
+    tmp_path: Path, clean_environment: pytest.MonkeyPatch, was_public: bool
+) -> None:
+    probes = tmp_path / "agent.yaml"
+    probes.write_text(PROBES)
+    group = "{id: all, components: [{id: c1, name: Shop, targets: [shop]}]}"
+    (tmp_path / "status-page.yaml").write_text(f"{{vendor: Garant, product: Garant, groups: [{group}]}}")
+    (tmp_path / "status.yaml").write_text("{vendor: Mine, product: Mine, groups: [{id: mine}]}")
+    clean_environment.setenv("GARANT_STATUS_CONFIG", "" if was_public else "mine.yaml")
+    status(tmp_path, probes=probes)
+    clean_environment.delenv("GARANT_STATUS_CONFIG")
+    page = load(Path(status(tmp_path, probes=probes).env["GARANT_STATUS_CONFIG"]))
+    assert [(one.id, one.targets) for one in page.components] == [("c1", ("shop",))] * was_public
+    assert "Mine" in (tmp_path / ("status.yaml.unused" if was_public else "status.yaml")).read_text()
 
 
 def test_mistakes_in_a_probe_configuration_are_an_error_before_the_start(tmp_path: Path) -> None:
