@@ -32,14 +32,18 @@ Garant = Callable[..., str]
 
 
 def new_environment(home: Path, partitions: Mapping[str, str] = FEW_PARTITIONS) -> dict[str, str]:
-    """The environment of an installation in `home`, on ports that are free now, without a made-up history.
-    With `partitions={}` its topics are as those of a release."""
+    """The environment of an installation in `home`, on ports that are free now, without a made-up history
+    or hourly backups. With `partitions={}` its topics are as those of a release."""
     ports = {name: free_port() for name in PORTS}
     while any(one in ports.values() or port_taken(one) for one in (ports["PROBE"] + 1, ports["PROBE"] + 2)):
         ports["PROBE"] = free_port()  # each of three agents has one
-    return {"GARANT_HOME": str(home), "GARANT_DEMO_HISTORY": "off", **NO_QUIET_PERIOD, **partitions} | {
-        f"GARANT_{name}_PORT": str(port) for name, port in ports.items()
-    }
+    own = {"GARANT_HOME": str(home), "GARANT_DEMO_HISTORY": "off", "GARANT_BACKUP_APART": "true"}
+    return (
+        own
+        | NO_QUIET_PERIOD
+        | dict(partitions)
+        | {f"GARANT_{name}_PORT": str(port) for name, port in ports.items()}
+    )
 
 
 STAFF = "vera"

@@ -73,6 +73,18 @@ def read_identity(url: str, config: DatabaseConfig) -> str:
     return sha256(key.encode()).hexdigest() if key else ""
 
 
+def read_size(url: str, config: DatabaseConfig) -> int:
+    """Returns the size of a database in bytes."""
+    with _connect(url, config) as connection:
+        if connection.dialect.name == "postgresql":
+            return int(connection.scalar(sa.func.pg_database_size(sa.func.current_database())))
+        return int(
+            connection.scalar(
+                sa.text("SELECT page_count * page_size FROM pragma_page_count, pragma_page_size")
+            )
+        )
+
+
 def is_empty(url: str, config: DatabaseConfig) -> bool:
     if (file := database.file_of(database.parsed_url(url, config))) and not file.exists():
         return True

@@ -3,54 +3,61 @@
 from __future__ import annotations
 
 import gzip
-import os
 import re
-import unicodedata
 import zlib
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from contextlib import suppress
 from datetime import datetime
 from functools import partial
 from hashlib import sha256
 from pathlib import Path
+from typing import BinaryIO, Literal
 
+from cryptography.cobblestone import Cobblestone256Decryptor, Cobblestone256Encryptor
 from cryptography.exceptions import InvalidTag
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
-from cryptography.hazmat.primitives.kdf.scrypt import Scrypt
 from msgspec import DecodeError, Struct, json
 
 from cli.archive.storage import ArchiveDamaged, Storage
+from cli.backup.settings import find_local_folder
 from garant.errors import OperatorError
+from shared.security.backup_passphrase import derive_key
 
-SECRETS = "secrets/"  # the subfolder that is encrypted, or left out
+SECRETS = "secrets/"  # the subfolder that a passphrase always encrypts
 _PATH = re.compile(r"dumps/(?P<name>\d{8}T\d{6}Z)\.(?:(?P<index>index)|.+\.(?:gz|enc))")
 _PIECE_BYTES, _NONCE_BYTES = 16 * 1024 * 1024, 12
 _HOURLY_KEPT = 3
 
 
-class Dump(Struct, tag=1, tag_field="format"):
+class Dump(Struct):
     """A dump's index. It is written last, so a dump without one is incomplete."""
 
     name: str
     home: str
-    salt: bytes  # empty if the secrets are left out
+    salt: bytes  # empty if nothing is encrypted
     signing_keys: set[str] = set()  # identify the installation, even after it moves
     secrets: list[str] = []  # descriptions of what a restore without secrets lacks
     files: dict[str, list[str]] = {}  # the SHA-256 of each piece
     is_hourly: bool = False  # it was scheduled, and is not its day's first; all others count as daily
+    is_all_encrypted: bool = False  # otherwise only the secrets are, if there is a salt
+    format: Literal[1, 2] = 2  # they differ in how a file is encrypted
 
     @property
     def dumped_at(self) -> int:
         """When the dump was made (ms), according to its name."""
         return int(datetime.fromisoformat(self.name).timestamp()) * 1_000
 
+    def is_encrypted(self, file: str) -> bool:
+        return bool(self.salt) and (self.is_all_encrypted or file.startswith(SECRETS))
+
     def path_of(self, file: str, piece: int) -> str:
-        ending = "enc" if file.startswith(SECRETS) else "gz"
+        ending = "enc" if self.is_encrypted(file) else "gz"
         return f"dumps/{self.name}.{file.replace('/', '+')}.{piece:04}.{ending}"
 
-    def derive_key(self, passphrase: str) -> AESGCM | None:
-        typed = unicodedata.normalize("NFC", passphrase.strip()).encode(errors="surrogateescape")
-        return AESGCM(Scrypt(self.salt, 32, n=2**17, r=8, p=1).derive(typed)) if passphrase else None
+    def context_of(self, file: str) -> bytes:
+        """Returns the text that is authenticated together with an encrypted file. It lists all the dump's
+        files, so that a restore notices if one was removed from the index, or swapped for another."""
+        return "\n".join([self.name, self.home, file, *sorted(self.files)]).encode()
 
 
 def list_dumps(storage: Storage) -> list[str]:
@@ -68,48 +75,76 @@ def read_index(storage: Storage, name: str) -> Dump:
 
 def write_dump(storage: Storage, dump: Dump, folder: Path, passphrase: str) -> None:
     """Copies the files of `folder` to `storage`, verifies each copy, and then writes the dump's index."""
-    key = dump.derive_key(passphrase)
-    for source in sorted(folder.rglob("*")):
-        file = source.relative_to(folder).as_posix()
-        if source.is_dir() or (file.startswith(SECRETS) and not key):
-            continue
-        checksums = dump.files[file] = []
-        with source.open("rb") as stream:
-            for number, plain in enumerate(iter(partial(stream.read, _PIECE_BYTES), b"")):
-                path, data = dump.path_of(file, number), gzip.compress(plain, 3)
-                if key and file.startswith(SECRETS):
-                    nonce = os.urandom(_NONCE_BYTES)
-                    data = nonce + key.encrypt(nonce, data, path.encode())
-                storage.write(path, data)
+    key = derive_key(passphrase, dump.salt) if dump.salt else b""
+    dump.files = {
+        one.relative_to(folder).as_posix(): [] for one in sorted(folder.rglob("*")) if one.is_file()
+    }
+    for file, checksums in dump.files.items():
+        with (folder / file).open("rb") as stream:
+            if dump.is_encrypted(file):
+                pieces = _encrypt(stream, key, dump.context_of(file))
+            else:
+                pieces = (gzip.compress(one, 3) for one in iter(partial(stream.read, _PIECE_BYTES), b""))
+            for number, data in enumerate(pieces):
+                storage.write(path := dump.path_of(file, number), data)
                 checksums.append(sha256(data).hexdigest())
                 storage.read_checked(path, checksums[-1])
     storage.write(f"dumps/{dump.name}.index", gzip.compress(json.encode(dump)))
 
 
 def read_dump(storage: Storage, dump: Dump, folder: Path, passphrase: str) -> None:
-    """Writes the dump's files to `folder`. Raises ArchiveDamaged, and OperatorError for a wrong key."""
-    key = dump.derive_key(passphrase)
+    """Writes the dump's files to `folder`. Without a passphrase, it leaves out the encrypted ones. Raises
+    ArchiveDamaged, and OperatorError for a wrong passphrase."""
+    key = derive_key(passphrase, dump.salt) if passphrase else b""
     for file, checksums in dump.files.items():
-        if file.startswith(SECRETS) and not key:
+        paths = [dump.path_of(file, number) for number in range(len(checksums))]
+        pieces = map(storage.read_checked, paths, checksums, strict=True)
+        if not dump.is_encrypted(file):
+            plain: Iterable[bytes] = map(gzip.decompress, pieces)
+        elif not key:
             continue
+        elif dump.format == 1:
+            plain = map(partial(_decrypt_first_format, key), paths, pieces, strict=True)
+        else:
+            plain = _decrypt(pieces, key, dump.context_of(file))
         (folder / file).parent.mkdir(parents=True, exist_ok=True)
-        with (folder / file).open("wb") as stream:
-            for number, checksum in enumerate(checksums):
-                data = storage.read_checked(path := dump.path_of(file, number), checksum)
-                if key and file.startswith(SECRETS):
-                    try:
-                        data = key.decrypt(data[:_NONCE_BYTES], data[_NONCE_BYTES:], path.encode())
-                    except InvalidTag:
-                        raise OperatorError("Wrong passphrase. Nothing was restored.") from None
-                stream.write(gzip.decompress(data))
+        try:
+            with (folder / file).open("wb") as stream:
+                stream.writelines(plain)
+        except InvalidTag:
+            raise OperatorError(
+                f"Wrong passphrase for dump {dump.name}, or somebody has altered it. Nothing was restored."
+            ) from None
 
 
-def choose_kept(names: Sequence[str], keep: int, hourly: Collection[str]) -> set[str]:
+def _encrypt(stream: BinaryIO, key: bytes, context: bytes) -> Iterator[bytes]:
+    """Compresses and encrypts a file as one message, and yields that message in pieces."""
+    compressor, encryptor = zlib.compressobj(3), Cobblestone256Encryptor(key, context)
+    while len(plain := stream.read(_PIECE_BYTES)) == _PIECE_BYTES:
+        yield encryptor.update(compressor.compress(plain))
+    yield encryptor.update(compressor.compress(plain) + compressor.flush()) + encryptor.finalize()
+
+
+def _decrypt(pieces: Iterable[bytes], key: bytes, context: bytes) -> Iterator[bytes]:
+    decompressor, decryptor = zlib.decompressobj(), Cobblestone256Decryptor(key, context)
+    for piece in pieces:
+        yield decompressor.decompress(decryptor.update(piece))
+    yield decompressor.decompress(decryptor.finalize())
+
+
+def _decrypt_first_format(key: bytes, path: str, piece: bytes) -> bytes:
+    return gzip.decompress(AESGCM(key).decrypt(piece[:_NONCE_BYTES], piece[_NONCE_BYTES:], path.encode()))
+
+
+def choose_kept(names: Sequence[str], keep: int, hourly: Collection[str], is_local: bool = False) -> set[str]:
     """Returns the dumps to keep out of `names`, which is sorted oldest first. It keeps the last `keep` daily
     dumps and the last three `hourly` dumps. An hourly dump is dropped if it is older than every daily dump
-    that is kept. A `keep` of 1 keeps only the newest dump, so that the backup fits on a small disk."""
+    that is kept. A `keep` of 1 keeps only the newest dump, so that the backup fits on a small disk. The
+    folder beside the data (`is_local`) keeps two: the newest dump, and the last daily dump before it."""
     if keep == 1:
         return set(names[-1:])
+    if is_local:
+        return {*names[-1:], *([name for name in names[:-1] if name not in hourly] or names[:-1])[-1:]}
     daily = [name for name in names if name not in hourly][-keep:]
     extra = [name for name in names if name in hourly and name > min(daily, default="")]
     return {*daily, *extra[-_HOURLY_KEPT:]}
@@ -117,7 +152,8 @@ def choose_kept(names: Sequence[str], keep: int, hourly: Collection[str]) -> set
 
 def prune_dumps(storage: Storage, newest: str, keep: int, hourly: Collection[str] = ()) -> None:
     """Deletes the dumps older than `newest`, except for the complete dumps that `choose_kept` selects."""
-    kept = choose_kept([name for name in list_dumps(storage) if name <= newest], keep, hourly)
+    names = [name for name in list_dumps(storage) if name <= newest]
+    kept = choose_kept(names, keep, hourly, is_local=storage.location == str(find_local_folder()))
     for path in sorted(storage.list_files(), key=lambda path: not path.endswith(".index")):  # indexes first
         if (match := _PATH.fullmatch(path)) and match["name"] < newest and match["name"] not in kept:
             storage.delete(path)

@@ -16,8 +16,8 @@ from shared.security.private_files import create_atomically, write_atomically
 from shared.user_input.yaml_text import ConfigurationInvalid
 
 _REBUILT = re.compile(
-    r"\..*|kafka(\.env)?|logs|probe|run\..*|demo-is-broken|(billing|support|status)\.db.*"
-    r"|status(|-public|-page\.yaml|\.snapshot.*|\.texts.*)"
+    r"\..*|local-backups|kafka(\.env)?|logs|probe|run\..*|demo-is-broken|(billing|support|status)\.db.*"
+    r"|status(|-public|\.snapshot.*|\.texts.*)"
 )
 _PLAIN_FILE = re.compile(r"empty|(demo-probes|status|seller)\.yaml|.*\.(png|jpe?g)")
 _NAMES_PLAIN_FILE = re.compile(r"GARANT_\w+_(CONFIG|(SELLER|CSV|CA)_FILE)")

@@ -4,15 +4,23 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from pydantic import PositiveInt, SecretStr
+from pydantic import Field, PositiveInt, SecretStr
 
+from garant.home import home_folder
 from shared.settings import Settings, SettingsInvalid
 from shared.user_input.yaml_text import read_file
 
 
+def find_local_folder() -> Path:
+    """Returns the folder beside the data that takes the backups while GARANT_BACKUP_TARGET is empty."""
+    return (home_folder() / "local-backups").resolve()
+
+
 class BackupSettings(Settings, env_prefix="GARANT_BACKUP_", env_ignore_empty=True):
-    target: str = ""
+    target: str = Field(default_factory=lambda: str(find_local_folder()))
     keep: PositiveInt = 14
+    unencrypted: bool = False
+    """Accepts backups to another machine without a passphrase."""
     passphrase: SecretStr = SecretStr("")
     passphrase_file: Path | None = None
 

@@ -3,6 +3,8 @@ folder, so GARANT_HOME remembers the last dump at each target."""
 
 from __future__ import annotations
 
+import os
+import shutil
 from collections.abc import Mapping
 from contextlib import suppress
 from hashlib import sha256
@@ -10,47 +12,113 @@ from pathlib import Path
 
 import click
 
-from cli.archive.storage import Storage
+from cli.archive.manifest import MANIFEST, find_manifest
+from cli.archive.storage import ArchiveDamaged, Storage
 from cli.backup.dumps import list_dumps
+from cli.backup.settings import find_local_folder
+from cli.local.settings import ImageSettings
 from garant.client import SUPPORT
 from garant.client.support.backups import GET_BACKUPS
 from garant.errors import OperatorError
 from shared.security.private_files import make_private_folder, write_atomically
 
 _FSTAB, _MOUNTED = Path("/etc/fstab"), Path("/proc/self/mounts")
+LAST_DUMPS = ".last-dumps"
 KNOWN_DATABASES = ".known-databases"
 """The folder in GARANT_HOME with the identity of each database that was backed up."""
+_ON_OWN_DISK = ".backups-on-own-disk"
+"""The file that names the folder to which the hourly backups go, while that folder is on this machine."""
+_RESERVE_BYTES = 2**30
+
+
+class SpaceShort(OperatorError):
+    """A backup was skipped, because it might fill the disk on which Garant runs."""
 
 
 def open_target(target: str, home: Path) -> Storage:
     path = Path(target).expanduser().resolve()
     if not target.startswith("s3://") and (not target or "://" in target or path == home.resolve()):
-        raise click.UsageError("Give a folder of its own or s3://BUCKET/PREFIX, or set GARANT_BACKUP_TARGET.")
+        raise click.UsageError("Give a folder of its own, or s3://BUCKET/PREFIX.")
     return Storage(target if "://" in target else str(path))
+
+
+def is_elsewhere(storage: Storage, home: Path) -> bool:
+    """Whether the target is a bucket, or a folder on neither the system's disk nor that of GARANT_HOME."""
+    if not (path := Path(storage.location)).is_absolute():
+        return True
+    if path == Path("/backups") and ImageSettings().in_compose and not os.environ.get("GARANT_BACKUP_FOLDER"):
+        return False  # Compose's own folder, which Docker may mount from another disk than its volumes
+    return _find_device(path) not in (_find_device(home.absolute()), _find_device(Path("/")))
+
+
+def _find_device(path: Path) -> int:
+    return next(one for one in (path, *path.parents) if one.exists()).stat().st_dev
+
+
+def note_place(storage: Storage, home: Path) -> None:
+    """Remembers whether the hourly backups, which have just gone to `storage`, are on this machine."""
+    if is_elsewhere(storage, home):
+        (home / _ON_OWN_DISK).unlink(missing_ok=True)
+    else:
+        write_atomically(home / _ON_OWN_DISK, storage.location.encode())
+
+
+def _read_own_place(home: Path) -> str:
+    return (home / _ON_OWN_DISK).read_text() if (home / _ON_OWN_DISK).exists() else ""
+
+
+def copy_own_archive(storage: Storage, home: Path) -> None:
+    """Begins a new archive as a copy of the archive on this machine's disk, if there is one. Kafka has
+    already deleted the older probe results, so a move would otherwise leave them behind."""
+    own = _read_own_place(home)
+    with suppress(ArchiveDamaged):  # damage to the old archive must not prevent the new one
+        if own and storage.read(MANIFEST) is None and (manifest := find_manifest(source := Storage(own))):
+            for path in (*manifest.paths(), MANIFEST):  # the manifest is last, so a broken copy is repeated
+                if (data := source.read(path)) is not None:
+                    storage.write(path, data)
+
+
+def check_space(storage: Storage, home: Path, database_bytes: int) -> None:
+    """Raises SpaceShort if a backup to the disk of GARANT_HOME might leave less than 1 GiB for Garant."""
+    if not (path := Path(storage.location)).is_absolute() or _find_device(path) != _find_device(home):
+        return
+    needed = 3 * database_bytes + _RESERVE_BYTES  # the unpacked dump, its VACUUM, and the packed dump
+    if storage.read(MANIFEST) is None:  # the first archive is smaller than Kafka's own files
+        needed += sum(one.stat().st_size for one in home.glob("kafka/**/*.log"))
+    if (free := shutil.disk_usage(home).free) < needed:
+        raise SpaceShort(
+            f"The backup was skipped, so that it does not fill Garant's disk: it needs {needed / 1e9:.1f} "
+            f"GB, and {free / 1e9:.1f} GB are free. Make room, or move GARANT_BACKUP_TARGET to another disk."
+        )
 
 
 def last_dump_file(storage: Storage, home: Path) -> Path:
     """Returns the file that names the last dump that was written to this target, or restored from it."""
-    return home / ".last-dumps" / sha256(storage.location.encode()).hexdigest()
+    return home / LAST_DUMPS / sha256(storage.location.encode()).hexdigest()
 
 
 def check_target(storage: Storage, home: Path, *, is_default: bool, new_archive: bool = False) -> None:
     """Raises OperatorError if the backup's destination is not mounted, or lacks the last dump written there.
 
     `is_default` means that the destination is GARANT_BACKUP_TARGET. It may then be empty only if this
-    installation has never been backed up or restored. With `new_archive`, only the mount is checked.
+    installation has never been backed up or restored, or if its backups move off its own disk. With
+    `new_archive`, and for the folder beside the data, only the mount is checked.
     """
     with suppress(OSError):  # only Linux has both files
         for point in _read_mount_points(_FSTAB) - _read_mount_points(_MOUNTED):
             if Path(storage.location).is_relative_to(point):
                 raise OperatorError(f"{point} is in {_FSTAB}, but is not mounted. Run `mount {point}`.")
+    own, local = _read_own_place(home), str(find_local_folder())
+    is_move = own == local or (bool(own) and is_elsewhere(storage, home))
+    if new_archive or storage.location == local or (is_move and storage.location == own):  # a new mount
+        return
     file, newest = last_dump_file(storage, home), max(list_dumps(storage), default="")
     is_missing = file.exists() and newest < file.read_text()
-    if is_default and not newest:
+    if is_default and not newest and not is_move:
         is_missing = file.parent.exists()
         with suppress(OperatorError):  # only the support service knows of backups by release 0.3.0
             is_missing = is_missing or SUPPORT.call(GET_BACKUPS).backed_up_at is not None
-    if is_missing and not new_archive:
+    if is_missing:
         raise OperatorError(
             f"{storage.location} does not have this installation's last backup. Mount its disk or share, or "
             "correct the target. To begin anew there on purpose, run `garant backup` once with --new-archive."

@@ -49,6 +49,8 @@ class LocalSettings(BrokerSettings):
     """Does not start the portal, the receiver and the public status page: other Unix users run those."""
     services_apart: bool = False
     """Runs each service in its own process even with `garant up --empty`. The demo always does so."""
+    backup_apart: bool = False
+    """Starts no hourly backups: a timer or a crontab does that."""
     status_origin_port: int | None = Field(default=None, ge=1, le=65_535)
     probe_port: int = Field(default=28091, ge=1, le=65_000)
     """The port of the first agent; the others have the ports after it."""

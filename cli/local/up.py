@@ -33,6 +33,7 @@ from cli.local.empty.installation import (
     mark_empty,
     refuse_home,
 )
+from cli.local.hourly_backup import forget_running_backup, start_due_backup
 from cli.local.local_kafka import (
     FEW_CLIENTS,
     SMALL_AT_REST,
@@ -117,7 +118,7 @@ def up(empty: bool = False) -> None:
         record = wants_empty or (home / "kafka").exists()
         with ThreadPoolExecutor(1) as importer:  # its thread ends before a service is forked
             importer.map(import_module, modules)
-            kafka = start_kafka(supervisor, home, settings, console, record=record)
+            kafka = start_kafka(supervisor, home, settings, console, record=record, is_real=wants_empty)
             mail = None if wants_empty else mail_server(home, demo, console, record=record)
             supervisor.start([mail] if mail else [], {})
         gc.collect()
@@ -142,7 +143,8 @@ def up(empty: bool = False) -> None:
         heading = (
             f"[b]{_word('preparing')}[/]  {_address('CONSOLE', settings.console_port)}/" if is_new else ""
         )
-        _wait_until_ready(supervisor, kafka, home, console, heading)
+        backs_up = not (settings.backup_apart or (is_demo and not os.environ.get("GARANT_BACKUP_TARGET")))
+        _wait_until_ready(supervisor, kafka, home, console, heading, backs_up=backs_up)
         if is_new:
             write_atomically(home / _PROGRESS, STEPS[0].encode())  # again, if the services were late
             supervisor.start([demo_history(home, demo)], env)
@@ -155,7 +157,7 @@ def up(empty: bool = False) -> None:
         portal = _describe_portal(settings, contact, own_mail=own_mail)
         _print_next_steps(settings, console, notes, portal, contact, is_demo=is_demo)
         report_started()
-        _watch(supervisor, kafka, home)
+        _watch(supervisor, kafka, home, backs_up=backs_up)
 
 
 def run_kafka() -> None:
@@ -163,7 +165,7 @@ def run_kafka() -> None:
     console, home = Console(highlight=False), home_folder().absolute()
     refuse_old_home(home)
     with _running(home, console) as supervisor:
-        kafka = start_kafka(supervisor, home, LocalSettings(), console)
+        kafka = start_kafka(supervisor, home, LocalSettings(), console, is_real=is_marked_empty(home))
         wait_for_kafka(supervisor, kafka, home, console)
         _watch(supervisor, kafka, home)
 
@@ -187,15 +189,22 @@ def _running(home: Path, console: Console) -> Iterator[Supervisor]:
         except KeyboardInterrupt:
             pass
         finally:
+            forget_running_backup(supervisor, home)
             supervisor.stop()
     console.print("stopped")
 
 
 def start_kafka(
-    supervisor: Supervisor, home: Path, settings: LocalSettings, console: Console, *, record: bool = True
+    supervisor: Supervisor,
+    home: Path,
+    settings: LocalSettings,
+    console: Console,
+    *,
+    is_real: bool,
+    record: bool = True,
 ) -> KafkaSettings:
-    """Starts a Kafka unless GARANT_KAFKA_BOOTSTRAP names one, and returns how to reach it. Raises
-    BrokerFailed."""
+    """Starts a Kafka unless GARANT_KAFKA_BOOTSTRAP names one, and returns how to reach it. `is_real` means
+    that it is no demonstration, so a power cut must lose no record. Raises BrokerFailed."""
     (home / LOCAL_KAFKA_PASSWORD).unlink(missing_ok=True)
     named = KafkaSettings()
     if "bootstrap" in named.model_fields_set:
@@ -206,10 +215,9 @@ def start_kafka(
             "itself has no encryption and no users. Set GARANT_KAFKA_BOOTSTRAP to yours."
         )
     jars = fetch_kafka(console, record=record)
-    on_server = require_logins(home, named) | WRITE_THROUGH if settings.public_apart else {}
-    command = tuple(
-        kafka_command(home / "kafka", settings.broker_port, jars, FEW_CLIENTS | on_server, SMALL_AT_REST)
-    )
+    properties = FEW_CLIENTS | (WRITE_THROUGH if is_real or settings.public_apart else {})
+    properties |= require_logins(home, named) if settings.public_apart else {}
+    command = tuple(kafka_command(home / "kafka", settings.broker_port, jars, properties, SMALL_AT_REST))
     supervisor.start([Program("kafka", command, {settings.broker_port: "GARANT_BROKER_PORT"})], {})
     return KafkaSettings(bootstrap=f"{HOST}:{settings.broker_port}")
 
@@ -230,7 +238,13 @@ def wait_for_kafka(supervisor: Supervisor, kafka: KafkaSettings, home: Path, con
 
 
 def _wait_until_ready(
-    supervisor: Supervisor, kafka: KafkaSettings, home: Path, console: Console, heading: str
+    supervisor: Supervisor,
+    kafka: KafkaSettings,
+    home: Path,
+    console: Console,
+    heading: str,
+    *,
+    backs_up: bool,
 ) -> None:
     """Waits until all programs are ready. After 90 seconds it names those that are not, and goes on waiting.
     Prints `heading` as soon as the console answers."""
@@ -244,6 +258,8 @@ def _wait_until_ready(
             (home / _PROGRESS).unlink(missing_ok=True)  # the console then says what is wrong
             report_started()  # or systemd would stop the programs that do work
         time.sleep(_STARTING_S)
+        if backs_up and deadline == math.inf:  # a mailbox that stays down must not prevent backups
+            start_due_backup(supervisor, home)
         _check_programs(supervisor, kafka, home)
         if heading and "console" not in supervisor.waiting():
             console.print(heading, soft_wrap=True)
@@ -271,9 +287,11 @@ def _word(key: str) -> str:
     return read_locale(preferred_language(spoken[:2]) or "en", "preparing").text(key)
 
 
-def _watch(supervisor: Supervisor, kafka: KafkaSettings, home: Path) -> None:
+def _watch(supervisor: Supervisor, kafka: KafkaSettings, home: Path, *, backs_up: bool = False) -> None:
     while True:
         time.sleep(_RUNNING_S)
+        if backs_up:
+            start_due_backup(supervisor, home)
         _check_programs(supervisor, kafka, home)
 
 

@@ -21,7 +21,7 @@ from services.support.gauges import select_oldest_waiting
 from services.support.help_desks.organizations import count_unmatched
 from services.support.help_desks.polling import list_polls
 from services.support.inbox.watch_mailbox import mailbox_problems
-from services.support.installation.backups.review import BACKED_UP_AT, is_review_open
+from services.support.installation.backups.review import BACKED_UP_AT, LASTING_FAILURE_AT, is_review_open
 from services.support.installation.profile.store import is_outage_severity_unchosen
 from services.support.notifications.recipients import list_alert_recipients, receives_alerts
 from services.support.settings import SupportSettings
@@ -65,7 +65,8 @@ def _find_in_backups(connection: Connection, now: int) -> Iterator[Finding]:
     backed_up_at = read_counter(connection, counters, BACKED_UP_AT)
     if failure := connection.execute(select(backup_failures)).first():
         day = failure.at - failure.at % DAY  # however often it fails, staff are alerted once a day
-        waits = 0 <= now - backed_up_at < _BACKUP_RETRIED_MS
+        is_lasting = read_counter(connection, counters, LASTING_FAILURE_AT) == failure.at
+        waits = 0 <= now - backed_up_at < _BACKUP_RETRIED_MS and not is_lasting
         case = ConditionCase(value=failure.at / SECOND, detail=failure.reason, stage=day, is_pending=waits)
         yield "backup_failed", case
     # While a failed backup is reported, the next two conditions stay pending. They need no alert of their

@@ -30,6 +30,7 @@ _CAUSES = {
     "invoice.resumed": ["POST /invoice-hold/release"],
     "item.settled": ["POST /item-settlements"],
     "item.reopened": ["POST /item-settlements/{}/undo"],
+    "backup.passphrase": ["POST /backups/passphrase"],
     "restore.confirmed": ["DELETE /backups/review"],
     "credit.settled": ["POST /subscriptions/{}/settlements"],
     "credit.paid_before": ["POST /paid-before"],

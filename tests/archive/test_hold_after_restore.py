@@ -1,5 +1,6 @@
 """What waits for a person after `garant restore`, and what the console says of backups."""
 
+import re
 import socket
 from datetime import date
 
@@ -23,6 +24,7 @@ from services.support.installation.backups.review import BACKED_UP_AT
 from services.support.tables import counters
 from shared.database import upsert, write_transaction
 from shared.database.outbox_check import PublishedEvent
+from shared.security import backup_passphrase
 from tests.activity import conftest
 from tests.billing.helper import ON_BOTH, RULES, Billing, credit, started
 from tests.commands.helper import garant, refusal, run
@@ -138,6 +140,47 @@ def test_today_warns_of_a_missing_or_old_backup(engines, tmp_path, monkeypatch):
         with write_transaction(engines["support"]) as connection:
             upsert(connection, counters, {"name": BACKED_UP_AT, "last": clock() - age})
         assert ("no backup since" in browser.get("/today").text) == is_old
+
+
+def test_today_asks_for_another_machine_until_there_is_one_or_somebody_declines(engines, tmp_path):
+    browser = new_console(tmp_path, SetClock())
+    sign_in(browser)
+
+    def list_steps(**report):
+        SUPPORT.call(REPORT_BACKUP, body=report)
+        assert browser.get("/system/backups").status_code == 200
+        return re.findall(r'id="step-backup_(\w+)"', browser.get("/today").text)
+
+    assert list_steps() == []
+    assert list_steps(is_elsewhere=False, encryption="none") == list_steps() == ["place"]
+    assert list_steps(is_elsewhere=True, encryption="none") == ["encryption"]
+    assert list_steps(is_elsewhere=True, encryption="declined") == []
+    assert list_steps(is_elsewhere=True, encryption="all") == []
+    assert list_steps(is_elsewhere=False, encryption="all") == ["place"]
+    post(browser, "/today/steps/backup_place/skip")
+    assert list_steps() == []
+    assert "On this machine only" in browser.get("/system").text
+
+
+def test_today_asks_an_admin_for_the_passphrase_after_an_upgrade(engines, tmp_path, monkeypatch):
+    monkeypatch.setenv("GARANT_HOME", str(tmp_path))
+    backup_passphrase.await_confirmation(tmp_path, "several  random wörds")
+    SUPPORT.call(REPORT_BACKUP, body={"is_elsewhere": True, "encryption": "secrets"})
+    browser = new_console(tmp_path, SetClock())
+    sign_in(browser, "olga")
+    assert "step-backup_passphrase" in browser.get("/today").text
+    assert post(browser, "/system/backups", passphrase="several  random wörds").status_code == 403  # noqa: S106
+    sign_in(browser, "ida")
+    refused = post(browser, "/system/backups", passphrase="other words").text  # noqa: S106
+    assert ("isn’t the passphrase" in refused, "other words" in refused) == (True, False)
+    assert not backup_passphrase.is_confirmed(tmp_path)
+    for _ in range(2):  # a colleague had the form open too
+        post(browser, "/system/backups", passphrase="several  random wörds ")  # noqa: S106
+        assert "On from the next backup" in browser.get("/system/backups").text
+    assert backup_passphrase.is_confirmed(tmp_path)
+    assert "step-backup_passphrase" not in browser.get("/today").text
+    activity = browser.get("/activity").text
+    assert (activity.count("Confirmed the passphrase"), "wörds" in activity) == (1, False)
 
 
 @ON_BOTH

@@ -107,9 +107,8 @@ def test_an_installation_moves_to_a_new_home_and_on_to_postgresql(
     storage, token = Storage(target), (old / "console.token").read_text()
     for path in storage.list_files():
         data = gzip.decompress(storage.read(path)) if path.endswith((".gz", ".index")) else storage.read(path)
-        assert not any(one.encode() in data for one in ("hush é", "hush-hush", "whsec_", private, token)), (
-            path
-        )
+        hidden = ("hush é", "hush-hush", "whsec_", private, token, "SQLite format", "emily.ward@")
+        assert not any(one.encode() in data for one in hidden), path
 
     environment = environment | {
         "GARANT_HOME": str(new),
@@ -145,6 +144,9 @@ def test_an_installation_moves_to_a_new_home_and_on_to_postgresql(
         query(old / "status.db", "UPDATE signing_keys SET key = 'other'")
         stranger = garant_in(environment | {"GARANT_STATUS_DATABASE_URL": f"sqlite:///{old}/status.db"})
         assert "another installation" in stranger("backup", status=1)
+        assert "tickets, emails, invoices" in restore("--without-secrets", HOME=str(tmp_path / "x"), status=1)
+        (new / ".backup-passphrase").unlink()  # as after an upgrade
+        assert "Only the secrets are encrypted" in garant("backup")
 
     request.getfixturevalue("topics")
     with empty_databases(tmp_path) as urls:

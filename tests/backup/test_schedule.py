@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from itertools import accumulate
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 from hypothesis import given
@@ -11,6 +12,7 @@ from hypothesis import strategies as st
 
 from cli.backup.dumps import choose_kept
 from cli.backup.pace import Pace, read_pace, record_pace
+from cli.local.hourly_backup import forget_running_backup, is_backup_due, start_due_backup
 
 HOUR_S = 3_600
 GAPS_IN_HOURS = st.lists(st.sampled_from([1, 1, 1, 1, 5, 23, 24, 25, 200]), min_size=1, max_size=80)
@@ -61,3 +63,37 @@ def test_a_failed_run_is_timed_too_and_a_damaged_record_stops_no_backup(tmp_path
     assert read_pace(tmp_path).took_s[0] == 700
     (tmp_path / ".backup-pace").write_text("{")
     assert read_pace(tmp_path).is_due(0)
+
+
+@given(GAPS_IN_HOURS)
+def test_the_folder_beside_the_data_keeps_the_newest_dump_and_the_daily_one_before(gaps: list[int]) -> None:
+    daily: dict[str, str] = {}
+    hourly: list[str] = []
+    kept: set[str] = set()
+    for number, name in enumerate(map(name_at, accumulate(gaps))):
+        before = list(daily.values())[-1:]
+        if daily.setdefault(name[:8], name) != name:
+            hourly.append(name)
+        kept = choose_kept(sorted({*kept, name}), 14, hourly, is_local=True)
+        assert (kept, len(kept)) == ({*before, name}, min(number + 1, 2))
+
+
+@pytest.mark.parametrize(("waited_s", "is_due"), [(0, False), (3_599, False), (3_600, True), (-60, True)])
+def test_garant_up_starts_a_backup_once_an_hour(waited_s: int, is_due: bool) -> None:
+    assert is_backup_due(100 * HOUR_S, 100 * HOUR_S + waited_s) == is_due
+
+
+def test_only_a_backup_that_a_shutdown_interrupts_is_repeated_at_the_next_start(tmp_path: Path) -> None:
+    running: list[object] = []
+    supervisor = SimpleNamespace(components=lambda: running, start=lambda new, _: running.extend(new))
+    for _ in range(2):
+        for _ in range(2):
+            start_due_backup(supervisor, tmp_path)
+        assert len(running) == 1
+        forget_running_backup(supervisor, tmp_path)
+        running.clear()
+    start_due_backup(supervisor, tmp_path)
+    running.clear()  # it has ended by itself
+    forget_running_backup(supervisor, tmp_path)
+    start_due_backup(supervisor, tmp_path)
+    assert running == []

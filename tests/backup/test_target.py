@@ -18,7 +18,11 @@ from typing import Any
 
 import pytest
 from click.testing import CliRunner
+from confluent_kafka import Producer, TopicPartition
+from confluent_kafka.admin import AdminClient
 
+from cli.archive.manifest import read_manifest
+from cli.archive.read_archive import check_files
 from cli.archive.storage import Storage
 from cli.archive.write_archive import BeyondRepair
 from cli.backup import command, databases, dumps, home_files, target
@@ -28,6 +32,7 @@ from cli.platform import check, check_backups
 from shared.database import open_engine, write_transaction
 from shared.database.schema import apply_migrations
 from shared.settings import KafkaSettings
+from shared.topics import PROBE_RESULTS
 from tests.archive.conftest import s3  # noqa: F401
 from tests.faults.small_disk import SmallDisk, mounted, small_disk
 
@@ -132,6 +137,59 @@ def test_an_empty_database_in_place_of_a_lost_one_is_not_backed_up_unless_that_i
     assert not backup()
 
 
+@pytest.mark.slow
+@pytest.mark.usefixtures("installation", "s3")
+@pytest.mark.parametrize("first", ["", "share"])
+def test_backups_leave_the_own_disk_without_a_flag_and_take_the_archive_along(
+    backup: Backup, home: Path, tmp_path: Path, first: str, topics: KafkaSettings
+) -> None:
+    own, bucket = (
+        Storage(str(tmp_path / (first or "home/local-backups"))),
+        Storage(f"s3://archive/to-{first}"),
+    )
+    publish_and_expire = expiring_record(topics)
+    next(publish_and_expire)
+    assert not any(backup(target=first and own.location) for _ in range(3))
+    assert len(dumps.list_dumps(own)) == (3 if first else 2)
+    next(publish_and_expire, None)
+    assert "GARANT_BACKUP_PASSPHRASE" in backup(target=bucket.location)
+    assert not backup(target=bucket.location, unencrypted="true")
+    assert sum(file.records for one in read_manifest(bucket).partitions for file in one.files) == 1
+    check_files(bucket, read_manifest(bucket))
+    assert "--new-archive" in backup(target="s3://archive/misspelt", unencrypted="true")
+    assert not backup(target="")  # back to the folder beside the data
+    for path in bucket.list_files("dumps"):
+        bucket.delete(path)
+    assert "--new-archive" in backup(target=bucket.location, unencrypted="true")
+
+
+def expiring_record(kafka: KafkaSettings) -> Iterator[None]:
+    """Publishes a record to the topic of probe results, and then deletes it, as retention does."""
+    topic, servers = kafka.topic(PROBE_RESULTS), {"bootstrap.servers": kafka.bootstrap}
+    with Producer(servers) as producer:
+        producer.produce(topic, b"{}", b"shop", partition=0)
+    yield
+    with AdminClient(servers) as admin:
+        assert [
+            one.result(30).low_watermark
+            for one in admin.delete_records([TopicPartition(topic, 0, 1)]).values()
+        ] == [1]
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("installation")
+def test_a_backup_that_could_fill_the_own_disk_is_skipped_and_loses_no_dump(
+    backup: Backup, home: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    assert not backup(target="")
+    kept = (local := Storage(str(home / "local-backups"))).list_files()
+    monkeypatch.setattr(shutil, "disk_usage", lambda _: SimpleNamespace(free=2**30))
+    assert CliRunner(env={"GARANT_BACKUP_TARGET": ""}).invoke(app, ["backup", "--scheduled"]).exit_code == 1
+    ((_, failure),) = Support.reports
+    assert (failure["reason"][:22], failure["is_lasting"]) == ("The backup was skipped", True)
+    assert local.list_files() == kept
+
+
 def test_a_backup_that_only_the_support_service_remembers_is_missed(backup: Backup) -> None:
     Support.backed_up_at = "2026-12-01T03:15:00.000Z"
     assert "--new-archive" in backup()
@@ -164,6 +222,7 @@ def test_keeping_fewer_frees_a_full_target_but_never_costs_the_newest_dump(
     backup: Backup, tmp_path: Path, disk: SmallDisk, request: pytest.FixtureRequest
 ) -> None:
     storage = Storage(str(disk.folder))
+    request.getfixturevalue("clean_environment").setenv("GARANT_BACKUP_UNENCRYPTED", "true")
     assert not any(backup() for _ in range(3))
     disk.fill()
     assert "lower GARANT_BACKUP_KEEP" in backup()
@@ -217,14 +276,17 @@ def test_slow_backups_skip_hours_and_say_so_but_always_run_by_hand(
     )
     assert not backup("--scheduled")
     assert "only every 4 hours" in CliRunner().invoke(app, ["backup", "--scheduled"]).output
-    assert Support.reports.pop() == ("/backups", {"every_hours": 4})
+    assert Support.reports.pop() == (
+        "/backups",
+        {"every_hours": 4, "is_elsewhere": False, "encryption": "none"},
+    )
     skipped = CliRunner().invoke(app, ["backup", "--scheduled"])
     assert (skipped.exit_code, skipped.output[:17], Support.reports) == (0, "No backup is due.", [])
     assert not backup()
 
 
 def test_wrong_settings_are_reported_as_a_failed_backup(backup: Backup, home: Path) -> None:
-    assert "set GARANT_BACKUP_TARGET" in backup(target="")
+    assert "a folder of its own" in backup(target=str(home))
     assert "GARANT_BACKUP_KEEP" in backup(keep="none")
     assert "no-such-file" in backup(passphrase_file="no-such-file")  # noqa: S106
     assert "Check GARANT_HOME" in backup()
@@ -292,6 +354,8 @@ def test_the_check_tries_a_bucket(
     checked: Callable[..., str], backup: Backup, home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("GARANT_BACKUP_TARGET", "s3://archive/garant")
+    assert "Set GARANT_BACKUP_PASSPHRASE" in checked()
+    monkeypatch.setenv("GARANT_BACKUP_UNENCRYPTED", "true")
     assert checked().endswith("is on record yet: run `garant backup`.")
     assert not backup()
     assert checked() == "ok: backups: target: s3://archive/garant has the last backup"

@@ -163,7 +163,7 @@ def test_the_demonstration_is_only_for_this_machine(clone: Clone, foreign_addres
     assert published(clone) == {("garant", HOST, clone.ports[name]) for name in PUBLISHED}
     assert ask_container(clone, None) == b"HTTP/1.1 200"
     assert ask_container(clone, foreign_address) == b""
-    assert "GARANT_BACKUP_TARGET" in clone.run("docker compose exec garant garant backup 2>&1", fails=True)
+    assert "/var/lib/garant/local-backups" in clone.run("docker compose exec garant garant backup")
 
     assert "holds the demonstration" in clone.refusal(*PRODUCTION)
     clone.follow("down -v")
@@ -232,11 +232,11 @@ def test_production_has_tls_and_sign_in_and_outlives_its_volumes(
     checked = clone.run("docker compose exec garant garant platform check 2>&1", fails=True)
     assert ".env: GARANT_BACKUP_KEPP is not a setting" in checked
     assert "on this server's own disk" in checked
-    assert "no record of a backup" in checked
+    eventually(lambda: "Backed up to /backups" in clone.run("docker compose logs garant"))
     clone.configure(*PRODUCTION)
     clone.follow("up -d")
     clone.follow("platform check")
-    assert "Its secrets are encrypted" in clone.follow("garant backup")
+    assert "as encrypted dump" in clone.follow("garant backup")
     assert "staff invite" in clone.follow("logs --tail")
     for words in ("compose ps", "garant ps", "ls /var", "> probes.yaml", "< probes.yaml"):
         clone.follow(words)
@@ -254,11 +254,11 @@ def test_production_has_tls_and_sign_in_and_outlives_its_volumes(
         eventually(lambda: is_accepted(web, monitor))
 
         # Garant is stopped during a night, and makes up for its backup. Only that one has the company.
-        clone.run("docker compose exec garant touch -d '2 days ago' /var/lib/garant/.nightly-backup")
+        clone.run("docker compose exec garant touch -d '2 days ago' /var/lib/garant/.backup-started")
         clone.run("docker compose stop garant")
         logs = clone.run("docker compose logs garant")
         assert re.search(r"stopping  kafka\n.*stopped\n$", logs)
-        earlier = logs.count("Backed up to /backups")  # the hourly backup may have run by chance
+        earlier = logs.count("Backed up to /backups")
         assert "Spree GmbH" in web.get(STATUS).text
         clone.follow("up -d")
         eventually(lambda: clone.run("docker compose logs garant").count("Backed up to /backups") > earlier)

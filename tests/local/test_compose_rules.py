@@ -4,14 +4,12 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable
-from datetime import datetime
 from ipaddress import IPv4Address
 from pathlib import Path
 from unittest.mock import patch
 
 import pytest
 
-from cli.server.compose.nightly_backup import is_backup_due
 from cli.server.compose.relay import list_own_networks
 from cli.server.compose.setup import set_up
 from garant.errors import OperatorError
@@ -37,17 +35,6 @@ Start = Callable[..., dict[str, str]]
 )
 def test_only_this_machine_is_relayed(kernel: str, client: str, is_admitted: bool) -> None:
     assert any(IPv4Address(client) in one for one in list_own_networks(ROUTES, kernel)) == is_admitted
-
-
-@pytest.mark.parametrize(
-    ("tried", "now", "is_due"),
-    [("01T12:16", "01T13:14", False), ("01T12:16", "01T13:15", True), ("02T03:16", "01T03:20", True)],
-)
-def test_a_backup_is_due_once_an_hour(tried: str, now: str, is_due: bool) -> None:
-    assert (
-        is_backup_due(*(datetime.fromisoformat(f"2027-01-{one}Z").timestamp() for one in (tried, now)))
-        == is_due
-    )
 
 
 @pytest.fixture

@@ -13,7 +13,6 @@ from pathlib import Path
 
 from cli.local.ports import HOST, accepts
 from cli.local.settings import LocalSettings
-from cli.server.compose.nightly_backup import back_up_nightly
 from cli.server.compose.relay import OUTER_PORTS, start_relays
 from cli.server.compose.settings import ComposeSettings
 from garant.errors import OperatorError
@@ -95,8 +94,6 @@ async def _run(container: str, *arguments: str) -> int:
         async def follow_start() -> None:
             await loop.sock_recv(started, 100)  # only `garant up` reports that it has started
             await asyncio.to_thread(_STARTED.touch)
-            if os.environ.get("GARANT_BACKUP_TARGET"):
-                await back_up_nightly(home_folder())
 
         jobs = (follow_start, _wake_receiver) if container == "garant" else ()
         tasks = [asyncio.create_task(job()) for job in jobs]

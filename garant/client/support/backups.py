@@ -4,10 +4,13 @@ restore."""
 from __future__ import annotations
 
 from types import NoneType
+from typing import Literal
 
 from garant.client.answer import Answer, Field
 from garant.client.endpoint import Endpoint
 from garant.client.fields import Time
+
+Encryption = Literal["none", "declined", "secrets", "all"]
 
 
 class RestoreReview(Answer):
@@ -43,6 +46,20 @@ class BackupState(Answer):
         default=None,
         description="The hours between scheduled backups, or null if unknown. Above 1 if backups are slow",
     )
+    is_elsewhere: bool | None = Field(
+        default=None,
+        description="Whether the hourly backups go to a bucket or another disk than Garant's own, or null if "
+        "unknown",
+    )
+    encryption: Encryption | None = Field(
+        default=None,
+        description="What the last hourly backup encrypted, or null if unknown. `declined` means "
+        "nothing, on purpose",
+    )
+    awaits_passphrase: bool = Field(
+        default=False,
+        description="Whether backups encrypt only their secrets until an admin types the passphrase again",
+    )
     review: RestoreReview | None = Field(
         description="The items that staff must review after a restore. Null unless a restore awaits "
         "confirmation"
@@ -54,6 +71,9 @@ CONFIRM_REVIEW = Endpoint("DELETE", "/backups/review", NoneType)
 REPORT_RESTORE = Endpoint("POST", "/backups/review", NoneType)
 """Tells support that a service's database was restored, which opens the review that staff must do."""
 REPORT_BACKUP = Endpoint("POST", "/backups", NoneType)
-"""Records that a backup has just succeeded. A scheduled backup also sends its interval, `every_hours`."""
+"""Records that a backup has just succeeded. A scheduled backup also sends its interval, `every_hours`, and a
+backup to the usual target sends `is_elsewhere` and `encryption`."""
 REPORT_BACKUP_FAILURE = Endpoint("POST", "/backups/failure", NoneType)
 """Records that a backup has just failed. The request body has a `reason` of at most 1,000 characters."""
+CONFIRM_PASSPHRASE = Endpoint("POST", "/backups/passphrase", NoneType)
+"""Lets backups encrypt whole dumps, if the `passphrase` in the request body is theirs."""

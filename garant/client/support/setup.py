@@ -10,7 +10,17 @@ from garant.client.endpoint import Endpoint
 
 Login = Literal["password", "client-credentials", "refresh-token", "service-account"]
 SkippableStep = Literal[
-    "built_in", "seller", "france", "targets", "outages", "mailbox", "incoming", "sign_in", "portal"
+    "built_in",
+    "seller",
+    "france",
+    "targets",
+    "outages",
+    "mailbox",
+    "incoming",
+    "sign_in",
+    "portal",
+    "backup_place",
+    "backup_encryption",
 ]
 
 

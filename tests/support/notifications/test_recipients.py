@@ -115,6 +115,15 @@ def test_a_failed_backup_is_a_condition_until_one_succeeds(http, clock):
     assert read_conditions(http) == []
 
 
+def test_a_backup_that_will_fail_again_alerts_at_once(http, clock):
+    http.post("/backups").raise_for_status()
+    for is_lasting in (True, False):
+        clock.now += HOUR
+        http.post("/backups/failure", json={"reason": "Full.", "is_lasting": is_lasting}).raise_for_status()
+        (condition,) = (one for one in http.get("/conditions").json() if one["name"] == "backup_failed")
+        assert condition["cases"][0]["is_pending"] != is_lasting
+
+
 def test_hourly_backups_may_fail_once_and_then_alert_once_a_day(http, clock):
     clock.now += DAY - clock.now % DAY
     http.post("/backups").raise_for_status()

@@ -45,6 +45,16 @@ _CHART_VALUES = {
 _COMPOSE = _VARIABLES | dict.fromkeys(("sign_in", "portal"), "GARANT_DOMAIN=example.com")
 
 
+def find_way() -> str:
+    """Returns how Garant is deployed: a key of `_WAYS`, or "local"."""
+    off = ("", "0", "false", "no", "off")
+    return next((way for way, name in _WAYS.items() if os.environ.get(name, "").lower() not in off), "local")
+
+
+def find_settings_file() -> str:
+    return str(home_folder().absolute() / SETTINGS_FILE)
+
+
 def write_lines(groups: Sequence[str], way: str) -> str:
     """Returns example settings for `groups`, to paste into the configuration. `way` is a key of `_WAYS`."""
     texts = {"chart": _CHART_VALUES, "compose": _COMPOSE}.get(way, _VARIABLES)
@@ -119,14 +129,13 @@ def _render(
     result: str = "",
     found: Sequence[Diagnosis] = (),
 ) -> Response:
-    console, off = request.console.settings, ("", "0", "false", "no", "off")
-    way = next((way for way, name in _WAYS.items() if os.environ.get(name, "").lower() not in off), "local")
+    console, way = request.console.settings, find_way()
     return request.render(
         "mailbox.html",
         setup=setup,
         lines={part: write_lines(groups, way) for part, groups in find_missing(setup, console).items()},
         way=way,
-        file=str(home_folder().absolute() / SETTINGS_FILE),
+        file=find_settings_file(),
         ports={"sign_in": console.port, "portal": int(os.environ.get("GARANT_PORTAL_PORT") or 28086)},
         urls={"sign_in": console.oidc_issuer or console.url, "portal": console.portal_url},
         logins={"sends": setup.smtp_login, "receives": setup.imap_login},

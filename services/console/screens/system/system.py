@@ -13,6 +13,7 @@ from garant.client.conditions import ActiveCondition
 from garant.client.support.backups import GET_BACKUPS
 from garant.client.support.setup import GET_SETUP
 from services.console.lookups.service_health import Metric, read_metrics
+from services.console.screens.system.backups_page import confirm_passphrase, show_backups
 from services.console.screens.system.connections import show_mailbox, try_connection
 from services.console.screens.system.customer_emails_page import save_customer_emails, show_customer_emails
 from services.console.screens.system.seller_page import choose_issuer, save_seller, show_seller
@@ -30,6 +31,8 @@ SCREEN.get("/emails")(show_customer_emails)
 SCREEN.post("/emails", Role.BILLING)(save_customer_emails)
 SCREEN.get("/mailbox")(show_mailbox)
 SCREEN.post("/mailbox", Role.OPERATIONS, Role.ADMIN)(try_connection)
+SCREEN.get("/backups")(show_backups)
+SCREEN.post("/backups", Role.ADMIN)(confirm_passphrase)
 
 _RUNBOOKS = "/manual/docs/operations/runbooks"
 _TO_READ = (
@@ -89,8 +92,7 @@ def show(request: StaffRequest) -> Response:
         agents=sorted(agents, key=lambda one: one.location),
         is_well=not tasks and not any(one.silent_targets for one in agents),
         tasks=tasks,
-        backed_up_at=backups and backups.backed_up_at,
-        backup_hours=(backups and backups.every_hours) or 1,
+        backups=backups,
         recipients=setup and setup.alert_recipients,
         runbooks=_RUNBOOKS,
         dashboards=request.console.settings.dashboards_url,

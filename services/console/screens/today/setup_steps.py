@@ -10,6 +10,7 @@ from garant.choices import Role
 from garant.client.billing.overview import Overview
 from garant.client.billing.seller import SellerResponse
 from garant.client.status.terms import TermsResponse
+from garant.client.support.backups import BackupState
 from garant.client.support.setup import SetupResponse
 from garant.terms import BUILT_IN_VERSION
 from garant.time import DAY, parse_instant
@@ -61,6 +62,7 @@ def list_steps(
     measuring: Mapping[str, str] | None,
     overview: Overview | None,
     setup: SetupResponse | None,
+    backups: BackupState | None = None,
     abroad: bool = False,
     needs_history: bool = False,
     needs_references: bool = False,
@@ -109,5 +111,11 @@ def list_steps(
         ):
             if is_wanted and missing[part]:
                 yield Step(name, icon, f"/system/mailbox#mailbox-{part}")
+        if backups and backups.is_elsewhere is False:
+            yield Step("backup_place", "system", "/system/backups#place")
+        if backups and backups.awaits_passphrase:
+            yield Step("backup_passphrase", "system", "/system/backups#encryption", is_optional=False)
+        elif backups and backups.is_elsewhere and backups.encryption == "none":
+            yield Step("backup_encryption", "system", "/system/backups#encryption")
 
     return [step for step in find_open() if not (step.is_optional and step.name in setup.skipped)]

@@ -27,6 +27,7 @@ from garant.client.status.targets import (
     TargetResponse,
 )
 from garant.client.status.terms import LIST_TERMS
+from garant.client.support.backups import GET_BACKUPS
 from garant.client.support.inbox import LIST_QUARANTINE, MessageWithText
 from garant.client.support.outbox import ListedEmail
 from garant.client.support.profile import GET_PROFILE, UPDATE_PROFILE
@@ -91,6 +92,7 @@ def show(request: StaffRequest) -> Response:
         undelivered_emails = support.call(LIST_UNDELIVERED_EMAILS)
         open_rejections = ask_for_rejections(request, support, _REJECTIONS_MOST + 1)
         setup = support.call(GET_SETUP)
+        backups = support.call(GET_BACKUPS)
         profile = support.call(GET_PROFILE)
     with Batch(request, request.billing) as billing:
         held_credits = billing.request(LIST_HELD_CREDITS, limit=_SHOWN_MOST)
@@ -136,6 +138,7 @@ def show(request: StaffRequest) -> Response:
         measuring=measuring,
         overview=overview,
         setup=setup(),
+        backups=backups(),
         abroad=abroad,
         has_tickets=request.uses("tickets"),
         console=request.console.settings,

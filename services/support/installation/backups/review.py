@@ -34,6 +34,8 @@ from shared.requests.support.backups import RestoreReport
 from shared.restore.notes import note_restored
 
 BACKED_UP_AT, _CHANGED_AT = "backed_up_at", "restore.changed_at"
+LASTING_FAILURE_AT = "backup_lasting_failure_at"
+"""The counter that holds when a backup last failed for a reason that does not pass by itself."""
 DUMPED_AT = "restore.dumped_at"
 """The counter that holds the time of the restored backup. Only `garant restore` sets it. While it is set,
 customers get no sign-in links."""

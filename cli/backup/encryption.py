@@ -1,0 +1,37 @@
+"""Decides how much of a dump is encrypted, and refuses to send a dump to another machine in plain text."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from cli.backup.dumps import Dump
+from cli.backup.target import LAST_DUMPS
+from garant.client.support.backups import Encryption
+from garant.errors import OperatorError
+from shared.security import backup_passphrase
+
+PLAIN_TEXT_ADVICE = (
+    "Whoever can read a backup without a passphrase can read all tickets, emails and invoices. Set "
+    "GARANT_BACKUP_PASSPHRASE, and keep a copy elsewhere. To do without, set GARANT_BACKUP_UNENCRYPTED=true."
+)
+
+
+def choose_encryption(
+    home: Path, passphrase: str, last: Dump | None, is_elsewhere: bool, *, accepts_none: bool
+) -> Encryption:
+    """Returns what the next dump encrypts. `last` is the target's newest dump, if any.
+
+    Raises OperatorError if there is no passphrase for a target on another machine, unless the operator
+    `accepts_none` or the backups there have not been encrypted so far.
+    """
+    if not backup_passphrase.is_confirmed(home):
+        if passphrase and (last or (home / LAST_DUMPS).exists()):
+            backup_passphrase.await_confirmation(home, passphrase)
+            return "secrets"
+        if passphrase or not (last and last.salt):  # any passphrase is newer than whole encryption
+            backup_passphrase.confirm(home)
+    if passphrase:
+        return "all"
+    if is_elsewhere and not accepts_none and (last is None or last.is_all_encrypted):
+        raise OperatorError(f"This backup would leave the machine unencrypted. {PLAIN_TEXT_ADVICE}")
+    return "declined" if accepts_none else "none"

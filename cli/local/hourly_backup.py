@@ -1,0 +1,43 @@
+"""Starts `garant backup --scheduled` every hour under `garant up`. That command skips some runs if backups
+are slow, and reports its failures. The support service notices a missing backup."""
+
+from __future__ import annotations
+
+import shutil
+import sys
+import time
+from pathlib import Path
+
+from cli.local.supervisor import Program, Supervisor
+from shared.runtime.settings_file import LOADED_VARIABLE
+
+_HOUR_S, _NAME, _STARTED = 3_600, "backup", ".backup-started"
+
+
+def is_backup_due(started_s: float, now_s: float) -> bool:
+    """Whether an hour has passed since `started_s`, even while Garant was off, or the clock was set back."""
+    return not 0 <= now_s - started_s < _HOUR_S
+
+
+def start_due_backup(supervisor: Supervisor, home: Path) -> None:
+    """Starts a backup, unless one is running or has started within the last hour."""
+    started = home / _STARTED
+    is_due = not started.exists() or is_backup_due(started.stat().st_mtime, time.time())
+    if is_due and not _is_running(supervisor):
+        started.touch()
+        limit = ("timeout", "20h") if shutil.which("timeout") else ()
+        command = (*limit, "nice", sys.executable, "-P", "-m", "garant", "backup", "--scheduled")
+        # The backup reads garant.env itself, so that it finds a target that was entered since the start.
+        supervisor.start(
+            [Program(_NAME, command, once=True)], {"GARANT_HOME": str(home), LOADED_VARIABLE: ""}
+        )
+
+
+def forget_running_backup(supervisor: Supervisor, home: Path) -> None:
+    """Lets the next start repeat a backup that Garant's shutdown is about to interrupt."""
+    if _is_running(supervisor):
+        (home / _STARTED).unlink(missing_ok=True)
+
+
+def _is_running(supervisor: Supervisor) -> bool:
+    return any(one.name == _NAME for one in supervisor.components())

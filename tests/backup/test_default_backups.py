@@ -1,0 +1,63 @@
+"""An installation that nobody has told where to back up, from its first start to a bucket."""
+
+from __future__ import annotations
+
+import os
+import sqlite3
+import time
+from contextlib import closing
+from pathlib import Path
+
+import httpx2
+import pytest
+
+from cli.archive.storage import Storage
+from cli.backup import dumps
+from shared.runtime.settings_file import update_settings_file
+from tests.archive.conftest import s3  # noqa: F401
+from tests.garant_up import STAFF, empty_environment, garant_in, running
+from tests.waiting import eventually
+
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("clean_environment", "s3", "kafka")]
+
+
+def test_backups_begin_beside_the_data_and_move_to_a_bucket_without_a_flag(tmp_path: Path) -> None:
+    home = tmp_path / "home"
+    environment = empty_environment(home) | {"GARANT_BACKUP_APART": ""}
+    local, bucket = Storage(str(home / "local-backups")), Storage("s3://archive/moved")
+
+    def let_an_hour_pass() -> None:
+        os.utime(home / ".backup-started", (time.time() - 3_601,) * 2)
+
+    with (
+        running(environment) as garant,
+        httpx2.Client(base_url=f"http://127.0.0.1:{environment['GARANT_CONSOLE_PORT']}", timeout=60) as web,
+    ):
+        web.post("/sign-in", data={"person": STAFF}, headers={"Sec-Fetch-Site": "same-origin"})
+        eventually(lambda: "Back up to another machine" in web.get("/today").text)
+        assert "On this machine only" in web.get("/system").text
+        assert "would be lost with this machine" in garant("platform", "check")
+        garant("backup")
+        keys = garant("evidence", "keys", "list")
+
+    for file in home.glob("status.db*"):
+        file.unlink()
+    assert "not restored" not in garant_in(environment)("restore", "--only", "status")
+    with closing(sqlite3.connect(home / "status.db")) as db:
+        assert db.execute("SELECT count(private_key) FROM signing_keys").fetchall() == [(1,)]
+
+    with (
+        running(environment) as garant,
+        httpx2.Client(base_url=f"http://127.0.0.1:{environment['GARANT_CONSOLE_PORT']}", timeout=60) as web,
+    ):
+        web.post("/sign-in", data={"person": STAFF}, headers={"Sec-Fetch-Site": "same-origin"})
+        assert garant("evidence", "keys", "list") == keys
+        update_settings_file(home / "garant.env", {"GARANT_BACKUP_TARGET": bucket.location})
+        assert "GARANT_BACKUP_PASSPHRASE" in garant("backup", status=1)
+        assert bucket.list_files() == []
+        update_settings_file(home / "garant.env", {"GARANT_BACKUP_PASSPHRASE": "several random words"})
+        let_an_hour_pass()
+        eventually(lambda: "Back up to another machine" not in web.get("/today").text)
+        assert dumps.read_index(bucket, *dumps.list_dumps(bucket)).is_all_encrypted
+        assert len(dumps.list_dumps(local)) == 2
+        assert "ok: backups" in garant("platform", "check")
