@@ -89,6 +89,15 @@ class PostgresServer:
         """Archives the last segment, loses the data folder, and replays all WAL onto the base backup."""
         segment = self._query("SELECT pg_walfile_name(pg_switch_wal())")
         eventually(lambda: (self._data / f"pg_wal/archive_status/{segment}.done").exists())
+        self._recover()
+
+    def recover_to_base_backup(self) -> None:
+        """Loses the data folder and all changes since the base backup, like a replica that lags."""
+        with (self._folder / "base/postgresql.conf").open("a") as file:
+            file.write("recovery_target = immediate\nrecovery_target_action = promote\n")
+        self._recover()
+
+    def _recover(self) -> None:
         self.kill()
         shutil.rmtree(self._data)
         (self._folder / "base").rename(self._data)

@@ -40,6 +40,7 @@ from services.billing.invoices.issue import issue_due_invoices
 from services.billing.invoices.schedule import list_pending_invoices
 from services.billing.invoices.write_offs import write_off_credits
 from services.billing.restore.database import restore_at_start
+from services.billing.restore.hold import guard_writes, note_lost_numbers
 from services.billing.restore.invoices import UNCONFIRMED, is_restore_unconfirmed
 from services.billing.restore.startup_gate import StartupGate
 from services.billing.restore_watch import describe_database
@@ -81,6 +82,7 @@ from shared.database.event_outbox import publish_outbox
 from shared.database.leader_election import leadership
 from shared.database.long_lists import MAX_IN_QUERY
 from shared.database.queues import run_queue
+from shared.database.write_guard import WriteGuard
 from shared.kafka.connection import KafkaConnection
 from shared.restore.watch import RestoreWatch
 from shared.runtime.metrics import update_lag
@@ -104,18 +106,28 @@ async def serve(
 ) -> None:
     """Runs billing until SIGTERM or SIGINT. If one of its tasks fails, raises that task's exception.
 
-    Also raises DatabaseUnusable, PortTaken, BrokerUnreachable and TopicMismatch.
+    Also raises DatabaseUnusable, DatabaseReplaced, PortTaken, BrokerUnreachable and TopicMismatch.
     """
     check_port(settings.host, settings.port, "GARANT_BILLING_PORT")
     engine = open_engine(settings.engine_url(home), BILLING_DATABASE)
     with lock_database_file(engine, BILLING_DATABASE):
         await asyncio.to_thread(migrate, engine, BILLING_DATABASE, DatabaseSettings().wait_s)
-        await _run(settings, kafka, engine, home, clock)
+        guard = await asyncio.to_thread(guard_writes, engine, home)
+        try:
+            await _run(settings, kafka, engine, guard, home, clock)
+        except Exception:
+            guard.save_numbers()
+            raise
     engine.dispose()
 
 
 async def _run(
-    settings: BillingSettings, kafka: KafkaSettings, engine: Engine, home: Path, clock: Clock
+    settings: BillingSettings,
+    kafka: KafkaSettings,
+    engine: Engine,
+    guard: WriteGuard,
+    home: Path,
+    clock: Clock,
 ) -> None:
     connector = open_connector(settings.invoiced_by)  # first, because its settings may be wrong
     token = service_token(TOKEN, settings.token, home)
@@ -180,6 +192,7 @@ async def _run(
 
     def catch_up() -> None:
         terms.catch_up()
+        note_lost_numbers(engine, guard, current().rules, clock())
         restore_at_start(kafka, engine, current(), clock)
         if settings.invoiced_by != "webhook" or settings.webhook_upserts is not None:  # or the leader decides
             decide_webhook_upserts(engine, settings.invoiced_by, settings.webhook_upserts)
@@ -209,6 +222,7 @@ async def _run(
     ibans = IbanWatch(engine, rules, support, status, clock)
     poller = WorkPoller(engine)
     tasks = {
+        "write guard": guard.watch(),
         "poller": poller.run(),
         "restores": restores.run(),
         "consumer": connection.run(start),

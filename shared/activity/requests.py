@@ -19,6 +19,7 @@ from starlette.datastructures import Headers
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from garant.client.author import CONTACT_PREFIX
+from garant.errors import Unavailable
 from shared.activity.actions import ACTIONS, id_field
 from shared.activity.store import activity_row
 from shared.database import Clock, insert_missing, write_transaction
@@ -85,7 +86,7 @@ def record_requests(
                 if not is_known and _KEY_FIELDS.isdisjoint(sent):
                     pairs = zip(first, rows(secrets.token_hex()), strict=True)
                     insert_missing(connection, table, [new for old, new in pairs if old["id"] not in added])
-        except SQLAlchemyError:  # the change was made, and the caller has to learn that
+        except SQLAlchemyError, Unavailable:  # the change was made, and the caller has to learn that
             for row in rows(request):
                 log.error(
                     "activity.not-recorded", action=action, subject=row["subject"], author=row["author"]

@@ -7,6 +7,9 @@ from sqlalchemy import (
     text,
 )
 
+DRAWN_NUMBERS = "garant_drawn"
+"""The key in `Connection.info` under which a `WriteGuard` collects a transaction's last numbers."""
+
 
 def next_number(connection: Connection, counter: str) -> int:
     """Returns the next number of `counter`, beginning with 1. Numbers have no gaps and follow the order of
@@ -20,4 +23,5 @@ def next_numbers(connection: Connection, counter: str, count: int) -> range:
         " ON CONFLICT (name) DO UPDATE SET last = counters.last + excluded.last RETURNING last"
     )
     last = int(connection.execute(statement, {"name": counter, "count": count}).scalar_one())
+    connection.info.get(DRAWN_NUMBERS, {})[counter] = last
     return range(last - count + 1, last + 1)

@@ -13,6 +13,8 @@ from sqlalchemy import (
 )
 
 READ_ONLY_OPTION = "garant_read"
+BEGIN_OPTION = "garant_begin"
+"""The engine's option with which a `WriteGuard` takes the place of `Engine.begin`."""
 _GATHER_S = 0.1
 _LONGEST_REST_S = 30.0
 
@@ -20,7 +22,7 @@ _LONGEST_REST_S = 30.0
 @contextmanager
 def write_transaction(engine: Engine) -> Iterator[Connection]:
     """A transaction that is committed at the end of the block, and rolled back by an exception."""
-    with engine.begin() as connection:
+    with engine.get_execution_options().get(BEGIN_OPTION, engine.begin)() as connection:
         driver = connection.connection.driver_connection
         changes = getattr(driver, "total_changes", None)  # only SQLite counts them
         yield connection

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from sqlalchemy import Connection, func, select
+from sqlalchemy import Connection, Engine, func, select
 
 from garant.errors import Conflict, InvalidRequest
 from garant.time import DAY, Instant
@@ -23,11 +23,19 @@ from services.billing.restore.invoices import (
 )
 from services.billing.runtime.clock_jumps import accept_clock, read_clock_jump
 from services.billing.settings import BillingSettings
-from services.billing.tables import BILLING_DATABASE, counters, metadata, subscriptions
+from services.billing.tables import (
+    BILLING_DATABASE,
+    CREDIT_OUTBOX,
+    EVENT_OUTBOX,
+    counters,
+    metadata,
+    subscriptions,
+)
 from shared.calendar import local_date
 from shared.clock import wall_clock
 from shared.database import insert_missing, write_transaction
 from shared.database.outbox_restore import open_stopped_database, read_counter
+from shared.database.write_guard import WriteGuard
 from shared.restore.notes import note_restored, read_unreported
 
 UNFINISHED = "restore.unfinished"
@@ -47,6 +55,21 @@ def begin_restore(
     insert_missing(connection, counters, [{"name": UNFINISHED, "last": now}])
     skip_after_restore(connection, now)
     ask_for_confirmation(connection, rules, now, dumped_at)
+
+
+def guard_writes(engine: Engine, home: Path) -> WriteGuard:
+    """Refuses all writes after a restore. Every document and every payment of a credit draws a number."""
+    prefixes = "invoices/", EVENT_OUTBOX.topic.name, CREDIT_OUTBOX.topic.name
+    return WriteGuard(engine, counters, prefixes, home / ".billing.numbers")
+
+
+def note_lost_numbers(engine: Engine, guard: WriteGuard, rules: InvoicingRules, now: Instant) -> None:
+    """Begins a restore if the database lacks a document or an event that billing knew when it last failed."""
+    if guard.has_lost_numbers:
+        with write_transaction(engine) as connection:
+            if not read_unreported(connection, metadata, "billing"):  # the database was not aligned
+                begin_restore(connection, rules, now)
+    guard.forget_saved_numbers()
 
 
 def hold_invoicing(home: Path, dumped_at: int) -> bool:
