@@ -9,11 +9,12 @@ from typing import Any, get_args
 import click
 
 from cli.archive.align_database import Service, align_database
-from cli.archive.manifest import Manifest, read_manifest
+from cli.archive.known_locations import check_location, remember_location
+from cli.archive.manifest import Manifest, read_manifest, utc_day
 from cli.archive.read_archive import check_files, check_records
 from cli.archive.restore_archive import restore_archive
 from cli.archive.storage import Storage
-from cli.archive.write_archive import write_archive
+from cli.archive.write_archive import BeyondRepair, write_archive
 from cli.format1.locations import readable_archive
 from cli.local.find_broker import connect_kafka
 from cli.terminal.options import json_option
@@ -28,6 +29,8 @@ archive = click.Group(
 )
 
 _location_argument = click.argument("location", callback=readable_archive)
+_LAST_CHECK = "last-check.txt"
+"""The file in the location with the last day (UTC) on which a scheduled run found every file undamaged."""
 
 
 @archive.command()
@@ -38,7 +41,9 @@ _location_argument = click.argument("location", callback=readable_archive)
     is_flag=True,
     help="Discard the records of damaged files that Kafka no longer has, and keep the others.",
 )
-def write(location: str, quick: bool = False, accept_loss: bool = False) -> None:
+@click.option("--scheduled", is_flag=True, help="Read every file once a day, and otherwise act like --quick.")
+@click.option("--new-archive", is_flag=True, help="Accept a location that has lost what was written to it.")
+def write(location: str, quick: bool, accept_loss: bool, scheduled: bool, new_archive: bool) -> None:
     """Repair damaged files and add new records since the last run.
 
     Services may run meanwhile. Dump the databases first, with pg_dump. Each installation needs a LOCATION of
@@ -46,14 +51,25 @@ def write(location: str, quick: bool = False, accept_loss: bool = False) -> None
     """
     if quick and accept_loss:
         raise click.UsageError("--accept-loss needs to read every file: leave out --quick.")
-    settings = connect_kafka()
+    settings, storage = connect_kafka(), Storage(location)
+    if not new_archive:
+        check_location(settings, storage, _report)
     now_ms = time.time_ns() // 1_000_000
-    written, count = write_archive(
-        settings, Storage(location), version("garant"), now_ms, _report, accept_loss=accept_loss, quick=quick
-    )
+    today = str(utc_day(now_ms)).encode()
+    quick = quick or (scheduled and not accept_loss and storage.read(_LAST_CHECK) == today)
+    try:
+        written, count = write_archive(
+            settings, storage, version("garant"), now_ms, _report, accept_loss=accept_loss, quick=quick
+        )
+    except BeyondRepair:  # the new records are archived all the same
+        remember_location(settings, storage)
+        raise
+    remember_location(settings, storage)
+    if scheduled and not quick:
+        storage.write(_LAST_CHECK, today)
     total = sum(file.records for partition in written.partitions for file in partition.files)
     click.echo(f"{count} new records, {total} in total")
-    click.echo(f"Restore it only with databases that were dumped before {written.began_at}.")
+    click.echo(f"Restore it only with databases that are no newer than {written.recovery_time}")
 
 
 @archive.command()
@@ -71,7 +87,7 @@ def verify(location: str, records: bool) -> None:
     check_files(storage, manifest)
     for partition in manifest.partitions if records else ():
         check_records(storage, partition)
-    click.echo(f"Complete and undamaged: {len(manifest.paths())} files, written {manifest.began_at}")
+    click.echo(f"Complete and undamaged: {len(manifest.paths())} files, written {manifest.recovery_time}")
 
 
 @archive.command(name="list")
@@ -108,8 +124,9 @@ def restore(location: str) -> None:
     manifest = read_manifest(storage)
     settings = connect_kafka()
     count = restore_archive(settings, storage, manifest, _report)
-    click.echo(f"The archive of {manifest.began_at} is restored: {count} records, read again and compared")
-    click.echo("Now restore the databases from dumps made before that time. Then run:")
+    click.echo(f"The archive is restored: {count} records, read again and compared")
+    click.echo(f"Now restore the databases to a state that is no newer than {manifest.recovery_time}")
+    click.echo("Then run:")
     for service in get_args(Service):
         click.echo(f"  garant archive align {service}")
 

@@ -103,6 +103,11 @@ class Manifest(Struct, frozen=True):
     snapshots: tuple[ArchivedSnapshot, ...] = ()
     open_outages: tuple[str, ...] = ()
 
+    @property
+    def recovery_time(self) -> str:
+        """`began_at` as PostgreSQL's `recovery_target_time` takes it. That setting refuses the zone `Z`."""
+        return self.began_at.replace("T", " ").replace("Z", "+00")
+
     def paths(self) -> set[str]:
         """Returns the paths of all files that belong to the archive, without the manifest."""
         paths = {file.path for partition in self.partitions for file in partition.files}

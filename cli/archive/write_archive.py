@@ -83,7 +83,7 @@ def write_archive(
     BrokerUnreachable, all of which leave the archive as it was. Raises BeyondRepair after it has written the
     archive.
     """
-    earlier = _find_usable_manifest(storage)
+    earlier = find_usable_manifest(storage)
     before = {(each.topic, each.partition): each for each in earlier.partitions} if earlier else {}
     unlisted = {} if earlier else list_record_files(storage)
     if unlisted:
@@ -108,7 +108,7 @@ def write_archive(
         count += _count_records(partitions[-1]) - (0 if known is None else _count_records(known))
     counts = {topic.name: sum(at.topic is topic for at in ranges) for topic in HISTORY}
     manifest = Manifest(FORMAT, garant, format_instant(now_ms), counts, tuple(partitions), saved, outages)
-    if _find_usable_manifest(storage) != earlier:
+    if find_usable_manifest(storage) != earlier:
         raise ArchiveNotWritten(
             f"Another run has written to {storage.location} meanwhile: let only one run at a time."
         )
@@ -119,7 +119,8 @@ def write_archive(
     return manifest, count
 
 
-def _find_usable_manifest(storage: Storage) -> Manifest | None:
+def find_usable_manifest(storage: Storage) -> Manifest | None:
+    """Returns the manifest, or None if it is missing or damaged."""
     with suppress(ManifestDamaged):
         return find_manifest(storage)
     return None

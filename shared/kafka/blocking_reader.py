@@ -235,11 +235,13 @@ def offsets_since(
 
 
 @contextmanager
-def open_reader(settings: KafkaSettings) -> Iterator[OffsetLookup]:
-    """Opens a connection to reuse as the `reader` of this module's functions. Raises BrokerUnreachable."""
+def open_reader(settings: KafkaSettings, group: str | None = None) -> Iterator[OffsetLookup]:
+    """Opens a connection to reuse as the `reader` of this module's functions. It can commit offsets for
+    `group`, which it does not join. Raises BrokerUnreachable."""
     try:
         consumer = KafkaConsumer(
             **blocking_arguments(settings),
+            group_id=group,
             enable_auto_commit=False,
             auto_offset_reset="none",
             max_partition_fetch_bytes=MAX_RECORD_BYTES,

@@ -163,8 +163,9 @@ ACCESSES = (
     ),
     Access(
         "auditor",
-        "a person who audits, and the nightly `garant verify` and `garant archive write`; never writes",
+        "a person who audits, and the jobs `garant verify` and `garant archive write`; writes no topic",
         reads=TOPICS,
+        groups=("archive",),
     ),
     Access(
         "admin",

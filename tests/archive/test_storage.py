@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 import subprocess
 import sys
@@ -147,3 +148,42 @@ def test_a_store_that_refuses_checksum_headers_works(aws_settings: pytest.Monkey
             Storage("s3://archive/prefix").delete("a")
         assert "keys" not in str(failure.value)
         server.shutdown()
+
+
+class StoreWithAgent(StoreWithoutChecksums):
+    """Also plays the agent of EKS Pod Identity, and accepts only the key that it hands out for a token."""
+
+    def answer(self) -> None:
+        login = self.headers.get("Authorization", "")
+        if self.path == "/v1/credentials" and login == "token-of-the-pod":
+            keys = {"AccessKeyId": "of-the-role", "SecretAccessKey": "s", "Token": "t"}
+            body = json.dumps(keys | {"Expiration": "2099-01-01T00:00:00Z"}).encode()
+            self.send_response(200)
+            self.send_header("Content-Length", str(len(body)))
+            self.end_headers()
+            self.wfile.write(body)
+        elif "Credential=of-the-role/" in login:
+            super().answer()
+        else:
+            self.send_error(403)
+
+    do_GET = do_HEAD = do_PUT = do_POST = answer  # noqa: N815
+
+
+@pytest.mark.slow
+def test_without_keys_the_identity_of_the_pod_is_used(tmp_path: Path) -> None:
+    (tmp_path / "token").write_text("token-of-the-pod")
+    with ThreadingHTTPServer(("127.0.0.1", 0), StoreWithAgent) as server:
+        Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
+        address = f"http://127.0.0.1:{server.server_port}"
+        pod = {
+            "HOME": str(tmp_path),
+            "AWS_EC2_METADATA_DISABLED": "true",
+            "AWS_ENDPOINT_URL": address,
+            "AWS_CONTAINER_CREDENTIALS_FULL_URI": f"{address}/v1/credentials",
+            "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE": str(tmp_path / "token"),
+        }
+        script = "from cli.archive.storage import Storage; Storage('s3://archive/prefix').write('a', b'data')"
+        done = subprocess.run([sys.executable, "-c", script], env=pod, capture_output=True, text=True)
+        server.shutdown()
+    assert done.returncode == 0, done.stderr

@@ -6,6 +6,7 @@ As docs/operations/recover.md tells it: databases first, then the log; back the 
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Iterator
 
 import pytest
@@ -55,11 +56,12 @@ def test_all_that_was_lost_comes_back_from_a_backup(second: Installation) -> Non
     credits = json.loads(second.kube.python(KEEPER, CREDITS))
     assert credits
     second.kube.python(KEEPER, DATABASES, "write", *KEPT)
-    second.kube.exec(KEEPER, "garant", "archive", "write", LOG)
+    written = second.kube.exec(KEEPER, "garant", "archive", "write", LOG).out
+    (recovery_time,) = re.findall(r"no newer than (.*\+00)$", written, re.M)
 
     replicas = _stop_everything(second)
     _lose_volumes(second)
-    second.kube.exec(KEEPER, "garant", "archive", "restore", LOG, within_s=600)
+    assert recovery_time in second.kube.exec(KEEPER, "garant", "archive", "restore", LOG, within_s=600).out
     second.kube.python(KEEPER, DATABASES, "restore", *KEPT)
     assert json.loads(second.kube.python(KEEPER, CREDITS)) == credits
     for name, count in replicas.items():
@@ -78,6 +80,16 @@ def test_all_that_was_lost_comes_back_from_a_backup(second: Installation) -> Non
 def test_after_a_restore_new_events_go_on(second: Installation) -> None:
     _tell(second, "after", stories=0)
     assert second.witness.ask("verify", committed=False)["errors"] == []
+
+
+def test_after_a_restore_the_archive_goes_on_and_is_missed_when_it_is_gone(second: Installation) -> None:
+    write = ("garant", "archive", "write", LOG)
+    second.kube.exec(KEEPER, *write, within_s=600)
+    second.kube.python(KEEPER, "import shutil, sys; shutil.rmtree(sys.argv[1])", LOG)
+    refused = second.kube.exec(KEEPER, *write, check=False)
+    assert refused.status != 0
+    assert "--new-archive" in refused.err
+    second.kube.exec(KEEPER, *write, "--new-archive", within_s=600)
 
 
 def _tell(trial: Installation, fault: str, stories: int = 3) -> None:

@@ -16,7 +16,7 @@ from shared.kafka.security import aiokafka_arguments, connect
 from shared.settings import KafkaSettings
 from shared.topics import CREDITS, TOPICS
 
-GROUPS = ("uptime", "sla", "billing", "support")
+GROUPS = ("uptime", "sla", "billing", "support", "archive")
 
 
 async def readable(settings: KafkaSettings) -> dict[str, bool]:

@@ -68,8 +68,8 @@ def test_only_these_topics_have_several_writers() -> None:
     }
 
 
-def test_an_auditor_writes_nothing_and_an_admin_reads_nothing() -> None:
-    assert (ACCESS["auditor"].writes, ACCESS["auditor"].groups) == ((), ())
+def test_an_auditor_writes_no_topic_and_an_admin_reads_nothing() -> None:
+    assert (ACCESS["auditor"].writes, ACCESS["auditor"].groups) == ((), ("archive",))
     assert (ACCESS["admin"].writes, ACCESS["admin"].reads, ACCESS["admin"].creates) == ((), (), TOPICS)
 
 

@@ -861,13 +861,21 @@ metadata:
     strimzi.io/cluster: garant
     app.kubernetes.io/part-of: garant
   annotations:
-    garant.ch/what: a person who audits, and the nightly `garant verify` and `garant archive write`; never writes
+    garant.ch/what: a person who audits, and the jobs `garant verify` and `garant archive write`; writes no topic
 spec:
   authentication:
     type: scram-sha-512
   authorization:
     type: simple
     acls:
+    - type: allow
+      resource:
+        type: group
+        name: garant-archive
+        patternType: literal
+      operations:
+      - Read
+      host: '*'
     - type: allow
       resource:
         type: topic
