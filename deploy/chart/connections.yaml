@@ -60,6 +60,7 @@ connections:
   # Emails.
   - {from: support, to: mail, when: mail}
   # Other connections to the outside.
+  # Without keys for the bucket, the job may also ask the agent of EKS Pod Identity.
   - {from: archive, to: bucket, when: archive}
   # The heartbeat goes this way, too: to port 443 of a public address.
   - {from: status, to: webhooks}

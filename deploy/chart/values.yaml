@@ -24,7 +24,7 @@ image:
   pullSecrets: []
 
 serviceAccount:
-  # -- An existing account; if empty, one is created. No pod gets its token.
+  # -- An existing account for all pods but the archive's; if empty, one is created. No pod gets its token.
   name: ""
 
 # -- The user, group and fsGroup of every pod. `assigned` leaves all three to a cluster that assigns them, as OpenShift does.
@@ -439,7 +439,8 @@ networkPolicy:
   bucket:
     # -- The server of the archive's bucket; empty is any address at its ports.
     peers: []
-    ports: [443]
+    # -- Empty takes 443, and the port of `AWS_ENDPOINT_URL` in archive.extraEnv.
+    ports: []
   identityProvider:
     # -- The server of console.oidc.issuer; empty is any address at its port.
     peers: []
@@ -504,14 +505,22 @@ verify:
     limits: {memory: 1Gi}
 
 archive:
-  # -- Where `garant archive write` keeps the whole history: `s3://BUCKET/PREFIX`, or `/archive`, a volume of yours. Empty is nowhere.
+  # -- Where `garant archive write` keeps the whole history: `s3://BUCKET/PREFIX`, or `/archive`, a volume of yours. Production needs it.
   location: ""
-  # -- When it adds what is new, as in a CronJob: `17 * * * *` loses an hour at most. Dump the databases before.
-  schedule: "17 1 * * *"
-  # -- Whether a run checks only the newest files for damage, instead of reading the whole archive.
+  # -- Whether production runs without an archive. The probe results behind each credit are then deleted after 35 days,
+  # and a lost Kafka cannot be restored.
+  declined: false
+  # -- When it adds what is new, as in a CronJob.
+  schedule: "17 * * * *"
+  # -- Whether every run checks only the newest files for damage. Otherwise one run a day reads the whole archive.
   quick: false
   # -- Secret with the keys of the bucket: `AWS_ACCESS_KEY_ID`, `AWS_SECRET_ACCESS_KEY`.
   secret: ""
+  serviceAccount:
+    # -- An existing account that only this job uses; if empty, `<release>-archive` is created.
+    name: ""
+    # -- Annotations of the created account, for a cloud identity instead of keys: `{eks.amazonaws.com/role-arn: ...}`.
+    annotations: {}
   # -- PersistentVolumeClaim that is mounted at `/archive`.
   claim: ""
   # -- More variables, as in a pod: `AWS_REGION`, `AWS_ENDPOINT_URL`.

@@ -36,7 +36,7 @@ ALL_ON = {
 }
 ON: dict[str, set[str]] = {
     "trial": {"trial", "mail", "console", "portal", "portal.console"},
-    "production": set(),
+    "production": {"archive"},
     "everything": ALL_ON,
 }
 OWN = {

@@ -12,6 +12,8 @@ from tests.chart.rendering import CHART, VALUES, run
 NEWER = (
     "trial.passwordSeed",
     "userId",
+    "archive.declined",
+    "archive.serviceAccount",
     "kafka.security.usernames",
     "kafka.security.oauth",
     "networkPolicy.kafkaTokens",
@@ -65,6 +67,8 @@ def template(chart, values, more):
     [
         "kafka.prefix=a-",
         "monitoring.rules.enabled=true",
+        "archive.location=,archive.declined=true",
+        "archive.secret=,archive.serviceAccount.name=own",
         f"{KAFKA_OAUTH},{MAIL_OAUTH},kafka.security.usernames.sla=key",
         "portal.publicUrl=https://my.example.ch,secrets.portal=portal",
         "receiver.enabled=true,secrets.receiver=receiver",
@@ -80,6 +84,21 @@ def test_routes_keep_their_shared_gateway_and_their_timeout(reused):
     answer = template(reused, "everything", "kafka.prefix=a-")
     assert "timeouts: {request: 0s}" in answer.stdout
     assert answer.stdout == template(CHART, "everything", "kafka.prefix=a-").stdout
+
+
+@pytest.mark.parametrize(
+    ("earlier", "told"),
+    [
+        ("archive.location=", "archive.location is empty: set it to"),
+        ("archive.secret=", "archive.location is a bucket without credentials"),
+        (
+            "archive.secret=,serviceAccount.name=ours",
+            "serviceAccount.name does not apply to the archive's job",
+        ),
+    ],
+)
+def test_an_upgrade_that_would_leave_no_working_archive_is_refused(reused, earlier, told):
+    assert told in template(reused, "production", earlier).stderr
 
 
 def test_a_trial_gets_its_portal(reused):

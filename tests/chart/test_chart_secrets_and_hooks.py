@@ -170,7 +170,7 @@ def test_a_preflight_is_told_what_the_services_are(values: str) -> None:
 def test_the_history_is_archived_where_a_location_is_set() -> None:
     archived = render("production", "--set", "archive.location=/archive,archive.claim=history")
     spec = named(archived, "CronJob", "garant-archive")["spec"]["jobTemplate"]["spec"]["template"]["spec"]
-    assert spec["containers"][0]["args"] == ["archive", "write", "/archive"]
+    assert spec["containers"][0]["args"] == ["archive", "write", "/archive", "--scheduled"]
     assert {"name": "archive", "persistentVolumeClaim": {"claimName": "history"}} in spec["volumes"]
     assert ("Secret", "garant-kafka-auditor", False) in sources(spec)
     quick = render("production", "--set", "archive.location=s3://a/b,archive.quick=true")
@@ -178,8 +178,6 @@ def test_the_history_is_archived_where_a_location_is_set() -> None:
     assert (job["concurrencyPolicy"], job["startingDeadlineSeconds"]) == ("Forbid", 86_400)
     assert job["jobTemplate"]["spec"]["template"]["spec"]["containers"][0]["args"][-1] == "--quick"
     assert "archive.claim is empty" in refusal("production", "--set", "archive.location=/archive")
-    (verify,) = of_kind(render("production"), "CronJob")
-    assert verify["metadata"]["name"] == "garant-verify"
 
 
 def test_the_nightly_check_can_ask_the_other_billing_system() -> None:
@@ -199,5 +197,6 @@ def test_credits_are_verified_every_night_by_the_auditor() -> None:
     assert env["GARANT_KAFKA_DEFAULT_USERNAME"]["value"] == "garant-auditor"
     assert env["GARANT_BILLING_DATABASE_URL"]["valueFrom"]["secretKeyRef"]["name"] == "billing"
     assert ("Secret", "garant-kafka-auditor", False) in sources(spec)
-    never = render("production", "--set", "verify.schedule=,secrets.auditor=")
+    no_jobs = "verify.schedule=,archive.location=,archive.declined=true"
+    never = render("production", "--set", f"{no_jobs},secrets.auditor=")
     assert of_kind(never, "CronJob") == []

@@ -33,6 +33,12 @@ KAFKA = f"kafka.{DOMAIN}"
 CA_SECRET = "garant-cluster-ca-cert"  # noqa: S105
 APP, APP_PORT = "app-1", 8080
 IMAP, SMTP = 28143, 28025
+ARCHIVE_CLAIM = {
+    "apiVersion": "v1",
+    "kind": "PersistentVolumeClaim",
+    "metadata": {"name": "archive"},
+    "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}},
+}
 IN_SYNC = """
 import sys
 from kafka import KafkaAdminClient
@@ -124,8 +130,9 @@ class Beside:
         return _secret(f"garant-{service}", data)
 
     def first(self) -> list[dict[str, Any]]:
-        """What must be in Garant's namespace before it is installed: each Secret that the values name."""
+        """What must be in Garant's namespace before it is installed: the Secrets and the claim."""
         return [
+            ARCHIVE_CLAIM,
             _secret(CA_SECRET, {"ca.crt": self._authority.cert_pem.bytes().decode()}),
             *(self.secret(service) for service in self.values()["secrets"]),
         ]
@@ -146,6 +153,8 @@ class Beside:
             "image": {"digest": ""},
             "kafka": {"bootstrap": f"{KAFKA}:{SASL}", "topics": {"apply": True}},
             "secrets": {"admin": "garant-admin"},
+            # There is no bucket here. The tests start the job themselves.
+            "archive": {"location": "/archive", "claim": "archive", "secret": ""},
             "support": {"mail": support, "settings": {"GARANT_SUPPORT_AUTHSERV_ID": AUTHSERV_ID}},
             "status": {"config": {"vendor": "V", "product": {"en": "P"}, "language": "en", "groups": [page]}},
             # Nobody signs in, and the page's provider is not ours to call.

@@ -6,6 +6,7 @@ kafka:
   waitSeconds: 20
   security: {protocol: PLAINTEXT}
 secrets: {billing: billing, support: support, status: status}
+archive: {location: /archive, claim: archive}
 support: {mail: {address: support@garant.example}}
 status:
   publicUrl: https://status.garant.example

@@ -32,6 +32,7 @@ BY_VALUES = [
     (["--set", "mode=prod"], r"mode.*trial.*production"),
     (["--set", "kafka.bootstrap=k:9092"], r"kafka.bootstrap is set, but a trial has its own Kafka: set mode"),
     (["--set", "mode=production"], r"kafka.bootstrap is empty: set it to your Kafka's addresses"),
+    (["--set", "mode=production,archive.location="], r"archive.location is empty: .* archive.declined"),
     (["--set", "billing.replicas=7"], r"billing.replicas is 7, more than the 6 of kafka.accountPartitions"),
 ]
 
@@ -78,6 +79,12 @@ def test_secrets_that_are_not_there_are_named(refused: Helm, trial: Installation
     _refuses(
         refused, trial, r"Secret billing .* is not in namespace garant-test-mistakes: create", *PRODUCTION
     )
+
+
+def test_the_keys_of_the_bucket_must_be_there(refused: Helm, trial: Installation) -> None:
+    _make_secrets(refused.kube, trial)
+    bucket = ("--set", "archive.location=s3://garant/production,archive.secret=bucket")
+    _refuses(refused, trial, r"Secret bucket .* create it with AWS_ACCESS_KEY_ID", *PRODUCTION, *bucket)
 
 
 def test_a_secret_without_a_key_is_named_with_the_key(refused: Helm, trial: Installation) -> None:

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import datetime
 import re
+import shlex
 import time
 from collections.abc import Iterator
 from random import Random
 
 import pytest
 
-from tests.cluster.beside import APP, EVERY_CUT, Beside, written
+from tests.cluster.beside import APP, ARCHIVE_CLAIM, EVERY_CUT, INSTALL, Beside, written
 from tests.cluster.breaking import NO_CAPS, Run
 from tests.cluster.images import Images
 from tests.cluster.injuries import WAYS_TO_GO, Injury, More
@@ -39,6 +40,9 @@ def production(
     made.witness = beside.witness
     values = written(beside.values(), tmp_path_factory.mktemp("production"))
     made.install("--values", str(values), *images.version(""), *NO_CAPS, first=beside.first())
+    # A run at 17 minutes past would be a pod that the tests do not expect, so they start the job themselves.
+    made.kube("patch", "cronjob/garant-archive", "--patch", '{"spec": {"suspend": true}}')
+    made.kube("delete", "jobs", "--selector=app.kubernetes.io/component=archive", "--cascade=foreground")
     peer = namespace_peer(beside.kube.namespace)
     made.kube.apply(*(let_in("beside", peer, name, ports) for name, ports in CALLED.items()))
     yield made
@@ -90,6 +94,50 @@ def test_a_cut_is_on_the_page_and_deducted_from_the_next_invoice(
     beside.mend_app()
     production.until(lambda: shown() == "operational", "the page says that it is up again")
     production.until(deducted, "its credit is deducted from the next invoice")
+
+
+def test_the_archive_is_written_and_an_emptied_volume_is_refused_until_it_is_accepted(
+    production: Installation,
+) -> None:
+    kube = production.kube
+
+    def wait_for_job(name: str) -> tuple[bool, str]:
+        """Returns whether the job has succeeded, and its log."""
+
+        def read_ends() -> set[str]:
+            conditions = kube.json("get", "job", name)["status"].get("conditions", ())
+            return {one["type"] for one in conditions if one["status"] == "True"} & {"Complete", "Failed"}
+
+        kube.wait(read_ends, f"job {name} has ended", every_s=2)
+        return "Complete" in read_ends(), kube("logs", f"job/{name}")
+
+    def run_job(name: str) -> tuple[bool, str]:
+        kube("create", "job", name, "--from=cronjob/garant-archive")
+        return wait_for_job(name)
+
+    assert kube.json("get", "cronjob/garant-archive")["spec"]["schedule"] == "17 * * * *"
+    has_succeeded, log = run_job("first")
+    assert has_succeeded, log
+    assert "note:" not in log, "the auditor may use its consumer group"
+    pods = kube.json("get", "pods")["items"]
+    users = [pod for pod in pods if pod["spec"]["serviceAccountName"] == "garant-archive"]
+    assert {pod["metadata"]["labels"]["app.kubernetes.io/component"] for pod in users} == {"archive"}
+
+    kube("delete", "job/first", "--cascade=foreground")  # its pod holds the claim
+    kube("delete", "persistentvolumeclaim", "archive")
+    kube.apply(ARCHIVE_CLAIM)
+    has_succeeded, log = run_job("emptied")
+    assert not has_succeeded
+    assert "--new-archive" in log
+
+    section = INSTALL.with_name("back-up.md").read_text().split("### An emptied location")[1].split("\n#")[0]
+    piped = None
+    for command in re.findall(r"^ +kubectl (.*?)(?: \|)?$", section, re.M):
+        piped = kube(*shlex.split(command), text=piped)
+    has_succeeded, log = wait_for_job("garant-archive-new")
+    assert has_succeeded, log
+    has_succeeded, log = run_job("next")
+    assert has_succeeded, log
 
 
 def test_a_broker_of_three_may_go_at_any_time(production: Installation, beside: Beside, run: Run) -> None:

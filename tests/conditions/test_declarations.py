@@ -26,6 +26,7 @@ DECLARED = [(folder, one) for folder in FOLDERS for one in read_declarations("."
 each_condition = pytest.mark.parametrize(("folder", "one"), DECLARED, ids=[one.name for _, one in DECLARED])
 
 NOT_ON_ONE_SERVER = {
+    "GarantArchiveFailing": "one server has no CronJob, and reports its backups by backup_failed",
     "GarantDigestsDiffer": "it compares the results of two instances of the SLA service",
     "GarantVolumeFilling": "it reads the metrics of the kubelet",
 }

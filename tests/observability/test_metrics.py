@@ -116,7 +116,7 @@ def test_rules_and_dashboards_use_metrics_and_labels_that_exist(place: str, expr
     plain = re.sub(r'"[^"]*"', '""', re.sub(r'\{__name__=~"([^"]+)"\}', r" \1 ", expression))
     named = {family(name) for name in re.findall(r"\bgarant_\w+", plain)}
     recorded = set(re.findall(r"\bgarant:[\w:]+", plain))
-    assert named | recorded or re.search(r"\b(up|process_\w+|scrape_\w+|kubelet_\w+|ALERTS)\b", plain)
+    assert named | recorded or re.search(r"\b(up|process_\w+|scrape_\w+|kube(let)?_\w+|ALERTS)\b", plain)
     assert named <= METRICS.keys()
     assert recorded <= RECORDED
     for name, matchers in re.findall(r"\b(garant_\w+)\{([^}]*)\}", plain):

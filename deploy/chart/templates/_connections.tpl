@@ -76,11 +76,15 @@ connections:
   {{- end }}
 {{- if and (eq .to "kafka") (include "garant.kafkaOauthValues" .root | fromJson).tokenUrl }}
 {{ include "garant.outside" (dict "root" .root "to" "kafkaTokens") }}
+{{- else if and (eq .to "bucket") (include "garant.bucketWithoutKeys" .root) }}
+{{- /* The agent of EKS Pod Identity, which hands out only the role of the calling pod's account. */}}
+- to: [{ipBlock: {cidr: 169.254.170.23/32}}, {ipBlock: {cidr: "fd00:ec2::23/128"}}]
+  ports: [{protocol: TCP, port: 80}]
 {{- end }}
 {{- end -}}
 {{- end -}}
 
-{{/* The ports of kafka, database, mail, otlp and identityProvider: those in networkPolicy, or else those of their addresses in the values. */}}
+{{/* The ports of kafka, database, mail, otlp, bucket and identityProvider: those in networkPolicy, or else those of their addresses in the values. */}}
 {{- define "garant.outsidePorts" -}}
 {{- $ports := (get .root.Values.networkPolicy .to | default dict).ports -}}
 {{- if and (not $ports) (eq .to "kafka") -}}
@@ -95,6 +99,11 @@ connections:
 {{- else if and (not $ports) (eq .to "identityProvider") -}}
 {{- $issuer := .root.Values.console.oidc.issuer -}}
 {{- $ports = list (regexFind ":[0-9]+(/|$)" $issuer | trimAll ":/" | int | default (ternary 443 80 (hasPrefix "https:" $issuer))) -}}
+{{- else if and (not $ports) (eq .to "bucket") -}}
+{{- $ports = list 443 -}}
+{{- range .root.Values.archive.extraEnv }}{{ if and (hasPrefix "AWS_ENDPOINT_URL" .name) .value -}}
+{{- $ports = append $ports (regexFind ":[0-9]+(/|$)" .value | trimAll ":/" | int | default (ternary 80 443 (hasPrefix "http:" .value))) -}}
+{{- end }}{{ end -}}
 {{- else if and (not $ports) (eq .to "mail") -}}
 {{- with $mail := .root.Values.support.mail -}}
 {{- if or $mail.imap.host $mail.provider }}{{ $ports = append $ports (int $mail.imap.port) }}{{ end -}}

@@ -22,7 +22,7 @@ capabilities:
 
 {{/* (dict "root" $ "component" "billing" "values" .Values.billing): where it runs and how it ends. */}}
 {{- define "garant.scheduling" -}}
-serviceAccountName: {{ include "garant.serviceAccount" .root }}
+serviceAccountName: {{ include (ternary "garant.archiveAccount" "garant.serviceAccount" (eq .component "archive")) .root }}
 {{ include "garant.placing" . }}
 {{- end -}}
 
@@ -76,6 +76,18 @@ topologySpreadConstraints:
 
 {{- define "garant.serviceAccount" -}}
 {{ .Values.serviceAccount.name | default (include "garant.fullname" .) }}
+{{- end -}}
+
+{{/* Only the archive's job has this account, so that no other pod gets the cloud identity that opens the bucket. */}}
+{{- define "garant.archiveAccount" -}}
+{{ (.Values.archive.serviceAccount).name | default (printf "%s-archive" (include "garant.fullname" .)) }}
+{{- end -}}
+
+{{/* Whether the archive is in a bucket for which the values name no keys. */}}
+{{- define "garant.bucketWithoutKeys" -}}
+{{- $keys := .Values.archive.secret -}}
+{{- range .Values.archive.extraEnv }}{{ if eq .name "AWS_ACCESS_KEY_ID" }}{{ $keys = true }}{{ end }}{{ end -}}
+{{- if and (hasPrefix "s3://" .Values.archive.location) (not $keys) }}true{{ end -}}
 {{- end -}}
 
 {{/* Probes over HTTP on the port called "http". Liveness is that the loop advances, readiness that what it needs is

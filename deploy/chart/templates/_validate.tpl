@@ -30,6 +30,9 @@ status.config is empty: describe the status page in it, as docs/how-to/status-pa
 {{- if not $v.status.publicUrl }}
 status.publicUrl is empty: set it to where readers find the page, for example https://status.example.ch
 {{- end }}
+{{- if not (or $v.archive.location $v.archive.declined) }}
+archive.location is empty: set it to s3://BUCKET/PREFIX, or to /archive with archive.claim (docs/operations/back-up.md); or set archive.declined to true, and accept that the probe results behind each credit are deleted after 35 days, and that a lost Kafka cannot be restored
+{{- end }}
 {{- if not $v.support.mail.address }}
 support.mail.address is empty: set it to the address that customers write to, from which every email is sent
 {{- end }}
@@ -203,6 +206,20 @@ externalSecrets.storeRef.name is empty: name the store
 {{- if and (hasPrefix "/" $v.archive.location) (not $v.archive.claim) }}
 archive.location is a folder, but archive.claim is empty: name the PersistentVolumeClaim that is mounted there
 {{- end }}
+{{- $account := $v.archive.serviceAccount | default dict }}
+{{- if not $v.archive.location }}
+{{- else if $v.archive.declined }}
+archive.location and archive.declined are both set: remove one of them
+{{- else if and $account.name $account.annotations }}
+archive.serviceAccount.name and archive.serviceAccount.annotations are both set: annotate your own account yourself, or remove its name
+{{- else if has (include "garant.archiveAccount" .) (list (include "garant.serviceAccount" .) ($v.serviceAccount.name | default "default")) }}
+archive.serviceAccount.name is an account of other pods, which must not reach the bucket: name one that only the archive's job uses
+{{- else if or $account.name $account.annotations }}
+{{- else if $v.serviceAccount.name }}
+serviceAccount.name does not apply to the archive's job: set archive.serviceAccount.name to an account of its own, or archive.serviceAccount.annotations to have one created, and move any right to the bucket there
+{{- else if include "garant.bucketWithoutKeys" . }}
+archive.location is a bucket without credentials: name its keys in archive.secret, or give the job a cloud identity with archive.serviceAccount.annotations or archive.serviceAccount.name
+{{- end }}
 {{- if and $v.certManager.enabled (not $v.certManager.issuerRef.name) }}
 certManager.issuerRef.name is empty: name the issuer
 {{- end }}
@@ -284,6 +301,9 @@ secrets:
 {{- range $v.probe.agents }}{{ with .kafkaSecret }}
   - {value: probe.agents.kafkaSecret, name: {{ . }}, keys: [{{ ternary "tls.crt, tls.key" (include "garant.kafkaSecretKey" (dict "root" $)) (eq $v.kafka.security.protocol "SSL") }}]}
 {{- end }}{{ end }}
+{{- if and (hasPrefix "s3://" $v.archive.location) $v.archive.secret (not $v.externalSecrets.enabled) }}
+  - {value: archive.secret, name: {{ $v.archive.secret }}, keys: [AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY]}
+{{- end }}
 {{- if and $v.otlp.endpoint $v.otlp.headersSecret }}
   - {value: otlp.headersSecret, name: {{ $v.otlp.headersSecret }}, keys: [headers]}
 {{- end }}

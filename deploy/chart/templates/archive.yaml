@@ -29,7 +29,7 @@ spec:
           containers:
             - name: archive
               {{- include "garant.container" $c | nindent 14 }}
-              args: [archive, write, {{ .Values.archive.location | quote }}{{ if .Values.archive.quick }}, --quick{{ end }}]
+              args: [archive, write, {{ .Values.archive.location | quote }}, {{ if .Values.archive.quick }}--quick{{ else }}--scheduled{{ end }}]
               env:
                 {{- include "garant.uniqueEnv" (list $c
                   (include "garant.kafkaEnv" $c)

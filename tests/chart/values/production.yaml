@@ -9,6 +9,9 @@ secrets:
   status: status
   probe: garant-kafka-probe
   auditor: garant-kafka-auditor
+archive:
+  location: s3://garant/production
+  secret: bucket
 support:
   mail:
     address: support@example.ch

@@ -671,6 +671,23 @@ tests:
         eval_time: 16m
         exp_samples: [{labels: '{alertname="GarantDependencyCertificateExpires",namespace="bad"}', value: 1}]
 
+  - name: GarantArchiveFailing
+    interval: 1m
+    input_series:
+      - {series: 'kube_cronjob_status_last_schedule_time{namespace="bad",cronjob="garant-archive"}', values: '3600+60x200'}
+      - {series: 'kube_cronjob_status_last_successful_time{namespace="bad",cronjob="garant-archive"}', values: '60x200'}
+      - {series: 'kube_cronjob_status_last_schedule_time{namespace="never",cronjob="eu-garant-archive"}', values: '3600x200'}
+      - {series: 'kube_cronjob_status_last_schedule_time{namespace="good",cronjob="garant-archive"}', values: '3600x200'}
+      - {series: 'kube_cronjob_status_last_successful_time{namespace="good",cronjob="garant-archive"}', values: '60x5 3900x195'}
+      - {series: 'kube_cronjob_status_last_schedule_time{namespace="good",cronjob="mail-archive"}', values: '3600x200'}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 179m, exp_samples: []}
+      - expr: *firing
+        eval_time: 181m
+        exp_samples:
+          - {labels: '{alertname="GarantArchiveFailing",namespace="bad"}', value: 1}
+          - {labels: '{alertname="GarantArchiveFailing",namespace="never"}', value: 1}
+
   - name: GarantVolumeFilling
     interval: 1m
     input_series:

@@ -451,6 +451,17 @@ groups:
           description: After that, services can open no new connection that depends on it.
           runbook_url: http://127.0.0.1:28085/manual/docs/operations/runbooks/GarantDependencyCertificateExpires.md
 
+      - alert: GarantArchiveFailing
+        expr: >-
+          max by (namespace, cronjob) (kube_cronjob_status_last_schedule_time{cronjob=~".*garant.*-archive"})
+          unless on (namespace, cronjob)
+          kube_cronjob_status_last_successful_time >= kube_cronjob_status_last_schedule_time
+        for: 3h
+        labels: {severity: ticket}
+        annotations:
+          summary: The job {{ $labels.cronjob }} has not succeeded for three hours.
+          description: If Kafka is lost now, so is everything since the job's last success.
+          runbook_url: http://127.0.0.1:28085/manual/docs/operations/runbooks/GarantArchiveFailing.md
       - alert: GarantVolumeFilling
         expr: >-
           kubelet_volume_stats_available_bytes{persistentvolumeclaim=~".*garant.*"}
