@@ -44,6 +44,7 @@ from services.support.tickets.people.participant_choices import (
     remove_people,
 )
 from services.support.tickets.people.participants import read_participants
+from services.support.tickets.people.recipient import is_left_behind
 from services.support.tickets.people.thread_emails import read_thread_emails
 from services.support.tickets.requester import Requester, contact_of_account, find_requester
 from services.support.tickets.ticket_commands import describe_work, list_work, next_entry
@@ -215,6 +216,9 @@ def _move_thread(
     was, stays = ({one.recipient.address.lower()} if one.recipient else set() for one in (before, now))
     if old.account == row.account or (old.account == NO_CUSTOMER and was == stays and home is None):
         return
+    # A stand-in is one of the old customer's people, and staff included a requester only for that customer.
+    if now.is_stand_in or (home is None and any(is_left_behind(connection, row, one) for one in stays)):
+        stays = set()
     named = {
         (address, email.message)
         for email in read_thread_emails(connection, settings, new)

@@ -14,7 +14,7 @@ from services.support.email.sending.outbox import queue_email
 from services.support.email.writing.compose_email import Email
 from services.support.inbox.store import HandledEmail
 from services.support.settings import SupportSettings
-from services.support.tables import messages, notifications, outgoing_emails
+from services.support.tables import messages, notifications, outgoing_emails, tickets
 from services.support.tickets.acknowledgements import acknowledge_ticket
 from services.support.tickets.people.participants import MOST_COPIES
 from services.support.tickets.ticket_events import get_ticket
@@ -326,19 +326,76 @@ def test_whoever_was_erased_or_has_left_the_customer_gets_nothing_more(desk: Des
     assert desk.receive(EVA, RE).state == "opened"
 
 
-@pytest.mark.parametrize(("contact", "recipient"), [("C-2", CARLA), (None, ANNA)])
+def move(desk: Desk, account: str, **more: Any) -> str:
+    """Move the first ticket from wherever it is now."""
+    now = [row.ticket for row in desk.inbox.rows(tickets) if row.moved_to is None]
+    return str(desk.post(f"/tickets/{min(now)}/assign", account=account, **more)["ticket"])
+
+
+def assert_nobody_is_answered(desk: Desk, ticket: str) -> None:
+    refused = desk.http.post(f"/tickets/{ticket}/response", json={"text": "For the new customer."})
+    assert (refused.status_code, "no known recipient" in refused.text) == (422, True)
+
+
+@pytest.mark.parametrize("contact", ["C-2", None])
 def test_a_ticket_that_goes_to_another_customer_leaves_its_people_behind(
-    desk: Desk, contact: str | None, recipient: str
+    desk: Desk, contact: str | None
 ) -> None:
     desk.receive(ANNA, "It is slow", f"Cc: {UGO}, {EVA}")
     desk.receive(EVA, RE)
     desk.post(f"/tickets/{FIRST}/participants", address=UGO, gets_replies=True)
     desk.answer()
-    moved = desk.post(f"/tickets/{FIRST}/assign", account="B-1", contact=contact)["ticket"]
-    assert (desk.answer(moved), desk.show(moved)["others"]) == ({recipient}, [])
+    moved = move(desk, "B-1", contact=contact)
+    if contact is None:
+        assert_nobody_is_answered(desk, moved)
+        desk.post(f"/tickets/{moved}/requester", address=CARLA)
+    assert (desk.answer(moved), desk.show(moved)["others"]) == ({CARLA}, [])
     assert desk.receive(EVA, RE).state == "opened"
     desk.receive(CARLA, RE, f"Cc: {EVA}")
     assert desk.answer(moved) == {CARLA, EVA}
+
+
+@pytest.mark.parametrize("requester", [ANNA, UGO])
+@pytest.mark.parametrize("accounts", [["B-1"], ["unknown", "B-1"], ["B-1", "C-1"], ["B-1", "A-1", "B-1"]])
+def test_the_first_customers_requester_gets_no_replies_until_the_ticket_is_back(
+    desk: Desk, requester: str, accounts: list[str]
+) -> None:
+    desk.post("/accounts/A-1/domains", domain="demo.example")
+    desk.receive(requester, "It is slow", f"Cc: {EVA}")
+    for account in accounts:
+        moved = move(desk, account)
+    assert_nobody_is_answered(desk, moved)
+    before = desk.sent_to().count(requester)
+    assert desk.receive(STAFF, f"Re: It is slow [{moved}]").state == "quarantined"
+    assert desk.sent_to().count(requester) == before
+    assert desk.answer(move(desk, "A-1")) == {requester, EVA}
+
+
+def test_a_requester_who_was_filed_under_the_wrong_customer_still_gets_replies(desk: Desk) -> None:
+    desk.receive(ZOE)
+    move(desk, "A-1")
+    assert desk.answer(move(desk, "B-1")) == {ZOE}
+
+
+@pytest.mark.parametrize("is_corrected_first", [True, False])
+def test_a_contact_of_the_wrong_customer_gets_replies_once_that_is_corrected(
+    asked: Desk, is_corrected_first: bool
+) -> None:
+    moved = None if is_corrected_first else move(asked, "B-1")
+    asked.http.post("/contacts/C-1/remove")
+    if moved:
+        assert_nobody_is_answered(asked, moved)
+    corrected = {"account": "B-1", "addresses": [ANNA], "language": "de"}
+    assert asked.http.put("/contacts/C-9", json=corrected).is_success
+    assert asked.answer(moved or move(asked, "B-1")) == {ANNA}
+
+
+def test_staff_can_include_the_first_customers_requester_for_one_other_customer(asked: Desk) -> None:
+    moved = move(asked, "B-1")
+    asked.post(f"/tickets/{moved}/participants", address=ANNA, gets_replies=True)
+    assert asked.answer(moved) == {ANNA}
+    assert_nobody_is_answered(asked, move(asked, "C-1"))
+    assert asked.answer(move(asked, "B-1")) == {ANNA}
 
 
 def test_a_strangers_people_stay_when_it_turns_out_for_whom_they_ask(desk: Desk) -> None:

@@ -6,7 +6,8 @@ gets no replies until staff allow it. `reply_recipients.py` chooses who of them 
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator
+from collections.abc import Callable, Collection, Iterator
+from functools import partial
 from typing import Any
 
 from msgspec import Struct
@@ -25,7 +26,7 @@ from services.support.email.reading.own_addresses import (
 from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails
 from services.support.tickets.people.participant_choices import address_digest, read_choices, store_choice
-from services.support.tickets.people.recipient import find_recipient
+from services.support.tickets.people.recipient import find_recipient, is_left_behind
 from services.support.tickets.people.thread_emails import ThreadEmail, read_thread_emails
 from services.support.tickets.ticket_events import email_origin, lock_ticket
 
@@ -81,7 +82,7 @@ def read_participants(connection: Connection, settings: SupportSettings, ticket:
         thread.add_email(email)
     for address in copied:
         thread.add(address, message=1, is_sure=False)
-    return thread.participants()
+    return thread.participants(partial(is_left_behind, connection, ticket))
 
 
 def choose_participant(
@@ -183,8 +184,8 @@ class _Thread:
             )
             self.add(address, email.message, is_sure=is_member and is_sure, is_member=is_member)
 
-    def participants(self) -> Participants:
-        to = self._choose_recipient()
+    def participants(self, is_left_behind: Callable[[str], bool]) -> Participants:
+        to = self._choose_recipient(is_left_behind)
         first = {to.address.lower()} if to else set()
         others = [one for one in self._is_sure if one not in first and not self._is_ours(one)]
         chosen = [one for one in others if self._find_choice(one)]
@@ -206,17 +207,17 @@ class _Thread:
             writers=self._writers,
         )
 
-    def _choose_recipient(self) -> Recipient | None:
+    def _choose_recipient(self, is_left_behind: Callable[[str], bool]) -> Recipient | None:
         """The main recipient of replies, or None. This is normally the requester. Another participant takes
-        over if staff excluded the requester. If the ticket moved to a new customer, a participant who is that
-        customer's contact and gets replies takes over."""
+        over if staff excluded the requester, or the requester `is_left_behind` by a move. If the requester is
+        any other customer's contact, a contact of the ticket's customer who gets replies takes over."""
         to = self._recipient
         if to is None or self._is_ours(address := to.address.lower()):
             return None
         choice = self._find_choice(address)
         others = [one for one in self._is_sure if one != address and self._gets_replies(one)]
-        if choice is False:
-            self._is_sure.setdefault(address, False)
+        if choice is False or (choice is None and is_left_behind(address)):
+            self._is_sure[address] = False
         elif choice is None and address in self._owners and self._is_sure.get(address) is False:
             others = [one for one in others if self._is_contact(one) and not self._is_contact(address)]
             if not others:

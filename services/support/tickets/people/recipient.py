@@ -6,11 +6,13 @@ from typing import Any
 
 from sqlalchemy import Connection, Row, select
 
-from garant.client.support.contacts import Recipient
+from garant.client.support.contacts import NO_CUSTOMER, Recipient
+from garant.email_address import domain_of
 from garant.errors import NotFound
 from services.support.contacts.contacts import get_contact
-from services.support.contacts.tagged_addresses import find_by_sender
-from services.support.tables import messages
+from services.support.contacts.domains import list_domain_accounts
+from services.support.contacts.tagged_addresses import find_by_sender, read_owners
+from services.support.tables import messages, tickets
 from services.support.tickets.ticket_events import opening_email
 
 BY_CUSTOMER = ("opened", "joined", "released")
@@ -48,3 +50,16 @@ def find_recipient(connection: Connection, ticket: Row[Any]) -> Recipient | None
         if (email := connection.execute(newest).one_or_none()) is not None:
             return Recipient(email.sender, email.sender_name or "", ticket.language, email.contact)
     return None
+
+
+def is_left_behind(connection: Connection, ticket: Row[Any], address: str) -> bool:
+    """Whether the requester with the lower-case `address` belongs, as a contact or else by their domain, to a
+    customer from whom the ticket was moved to another one."""
+    if ticket.contact is not None or ticket.account == NO_CUSTOMER:
+        return False
+    owner = read_owners(connection, [address]).get(address)  # a removed contact stays that customer's
+    accounts = [owner.account] if owner else list_domain_accounts(connection, domain_of(address))
+    if not accounts or ticket.account in accounts:
+        return False
+    earlier = select(tickets).filter_by(received_at=ticket.received_at, origin=ticket.origin)
+    return bool(connection.scalar(select(earlier.where(tickets.c.account.in_(accounts)).exists())))
