@@ -12,11 +12,12 @@ from sqlalchemy import Engine, insert, update
 from garant.errors import InvalidRequest
 from garant.time import DAY, HOUR
 from services.support.contacts.domains import normalize_domain
+from services.support.email.reading.own_addresses import is_public_domain
 from services.support.email.reading.parse_email import parse_email
 from services.support.email.reading.threads import automated_thread_digest
 from services.support.inbox.store import HandledEmail
 from services.support.settings import SupportSettings
-from services.support.tables import activity, messages, staff, subscriptions, tickets
+from services.support.tables import activity, customer_domains, messages, staff, subscriptions, tickets
 from services.support.tickets.acknowledgements import acknowledge_ticket
 from services.support.tickets.customer_thread import list_shared_emails
 from services.support.tickets.ticket_events import get_ticket
@@ -123,6 +124,26 @@ def test_the_vendors_own_and_public_domains_are_neither_suggested_nor_added(desk
     assert desk.http.post("/accounts/unknown/domains", json={"domain": UGO}).status_code == 422
     shown = desk.http.get("/accounts/A-1/domains").json()
     assert shown == {"added": [], "shared": [], "suggested": ["demo.example"]}
+
+
+@pytest.mark.parametrize(
+    "domain", ["t-online.de", "sunrise.ch", "aon.at", "wanadoo.fr", "virgilio.it", "msn.com", "yahoo.com.au"]
+)
+def test_the_common_providers_of_each_country_are_public(domain: str) -> None:
+    assert is_public_domain(domain)
+
+
+@pytest.mark.parametrize("domain", ["sunrise.com", "aon.com", "alice.example", "sunrise.ch.example.com"])
+def test_a_company_with_the_name_of_another_countrys_provider_is_not_public(domain: str) -> None:
+    assert not is_public_domain(domain)
+
+
+def test_a_providers_domain_is_refused_but_still_counts_if_it_was_added_earlier(desk: Desk) -> None:
+    assert desk.http.post("/accounts/A-1/domains", json={"domain": "sunrise.ch"}).status_code == 409
+    with write_transaction(desk.inbox.engine) as connection:
+        connection.execute(insert(customer_domains).values(domain="sunrise.ch", account="A-1"))
+    assert desk.show(desk.receive("ugo@sunrise.ch").ticket)["account"] == "A-1"
+    assert desk.http.delete("/accounts/A-1/domains/sunrise.ch").status_code == 204
 
 
 def test_a_domain_counts_exactly_and_only_while_it_is_added(desk: Desk) -> None:

@@ -11,7 +11,15 @@ from services.support.settings import SupportSettings
 
 _PUBLIC_DOMAIN = re.compile(
     r"(gmail|googlemail|outlook|hotmail|live|yahoo|icloud|me|aol|gmx|web|bluewin|proton|protonmail|fastmail"
-    r"|mailbox|posteo|ik|orange|free|libero)\.(co\.)?[a-z]+"
+    r"|mailbox|posteo|ik|orange|free|libero)\.(com?\.)?[a-z]+"
+    # These names are providers only under one top-level domain: aon.at is one, but aon.com is an insurer.
+    r"|(sunrise|hispeed|bluemail|swissonline|quickline|green|vtxnet|netplus|citycable)\.ch"
+    r"|(t-online|magenta|freenet|arcor|vodafonemail|kabelmail|unitybox|online|mail|email|ewetel)\.de"
+    r"|(aon|chello|inode|utanet|kabsi|liwest|drei)\.at|(wanadoo|sfr|neuf|bbox|numericable|club-internet)\.fr"
+    r"|(virgilio|alice|tin|tim|tiscali|fastwebnet|inwind|iol|email|pec|legalmail)\.it|(shaw|sympatico)\.ca"
+    r"|(msn|ymail|rocketmail|mac|mail|zohomail|tuta|tutanota|hey|etik|ikmail|btinternet|sky|virginmedia"
+    r"|ntlworld|rogers|bigpond)\.com|(a1|laposte|comcast|verizon|att|sbcglobal|bellsouth|cox|charter"
+    r"|earthlink|talktalk|telus|eircom)\.net|pm\.me|(optusnet\.com|bigpond\.net)\.au|xtra\.co\.nz"
 )
 _NO_REPLY = re.compile(
     r"(^|[._+-])(no[._-]?reply|do[._-]?not[._-]?reply|ne[._-]?pas[._-]?repondre|non[._-]?rispondere"
@@ -43,7 +51,7 @@ def is_same_organization(address: str, other: str) -> bool:
 
 
 def is_public_domain(domain: str) -> bool:
-    """Whether the domain belongs to a public email provider, such as Gmail. Only the largest are known."""
+    """Whether the domain belongs to a public email provider, such as Gmail. Only common ones are known."""
     return bool(_PUBLIC_DOMAIN.fullmatch(domain))
 
 
