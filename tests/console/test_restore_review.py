@@ -58,6 +58,14 @@ def test_only_what_the_restored_database_can_lose_is_listed(database, lost, lost
     assert {*re.findall(words, read_checklist(new_review(database)))} == lost | lost_with_kafka | always
 
 
+@pytest.mark.parametrize("language", LANGUAGES)
+def test_credit_batches_are_listed_if_both_billing_and_kafka_may_have_lost_them(language):
+    assert "SLA-…" in read_checklist(new_review("billing"), language)
+    assert "SLA-…" not in read_checklist(new_review("billing", is_kafka_intact=True), language)
+    assert "SLA-…" not in read_checklist(new_review("status"), language)
+    assert "SLA-…" not in read_checklist(new_review("billing"), language, lambda one: one != "batches")
+
+
 def test_it_says_what_waits_and_which_tickets_lack_texts():
     assert "What is on hold" not in read_checklist(new_review("status"))
     assert "Staff get no sign-in links" in read_checklist(new_review("support"))

@@ -33,6 +33,7 @@ _LOSSES: dict[str, list[tuple[str, str | None, Feature | None]]] = {
         ("repeat_unsubscriptions", "status", None),
         ("repeat_work", "support", "tickets"),
         ("repeat_subscriptions", "billing", None),
+        ("repeat_batches", "billing", "batches"),
         ("repeat_targets", None, None),
         ("repeat_locations", None, None),
     ],
