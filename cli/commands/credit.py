@@ -474,7 +474,8 @@ def retry_credit_transfers(credit: str | None) -> None:
     """Ask the external billing system about credits again now.
 
     Without CREDIT, all transfers that have a problem are retried. With CREDIT, the quiet period that follows
-    a change is skipped. `garant credit transfers` shows the result within a minute.
+    a change is skipped, and a credit that waits after a switch of systems goes to the new system.
+    `garant credit transfers` shows the result within a minute.
     """
     number = BILLING.call(RETRY_TRANSFERS, body={"credit": credit}).transfers
     if credit is not None and not number:

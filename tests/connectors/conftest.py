@@ -16,11 +16,11 @@ from pydantic import SecretStr
 
 from cli.local.ports import free_port
 from services.billing.transfers.connectors.tryton.connector import TrytonConnector, TrytonSettings
-from tests.billing.conftest import billing, kind
+from tests.billing.conftest import billing, http, kind
 from tests.plugins.selection import find_program
 from tests.waiting import eventually
 
-__all__ = ["billing", "kind"]
+__all__ = ["billing", "http", "kind"]
 
 PASSWORD = "Kq7-wjXz9_plumb"  # noqa: S105
 TRYTON_SERIES = os.environ.get("GARANT_TEST_TRYTON", "8.2")

@@ -83,7 +83,9 @@ def test_the_earlier_system_is_still_asked_or_verify_says_that_it_cannot(
         check_deductions(billing.engine, "stripe")
 
 
-def test_a_credit_that_was_left_behind_in_the_earlier_system_is_named(billing, sheet, stripe, monkeypatch):
+def test_a_credit_that_was_left_behind_in_the_earlier_system_is_named(
+    billing, http, sheet, stripe, monkeypatch
+):
     def found(invoiced_by):
         return [(one.id, one.detail) for one in check_deductions(billing.engine, invoiced_by).differences]
 
@@ -93,6 +95,8 @@ def test_a_credit_that_was_left_behind_in_the_earlier_system_is_named(billing, s
     with monkeypatch.context() as environment:
         environment.delenv("GARANT_BILLING_STRIPE_KEY")
         assert "stripe may still deduct" in check_deductions(billing.engine, "garant").unchecked[0]
+    transfer(billing, sheet.connector)
+    http.post("/transfers/retry", json={"credit": CREDIT})
     sheet.issue_invoice("2026-01-15")
     assert found("csv") == stranded
     stripe.stored["invoiceitems"].clear()

@@ -9,6 +9,7 @@ from fastapi import APIRouter, Query
 from sqlalchemy import Engine, Row
 
 from garant.client.billing.transfers import RetriedResponse, TransferResponse
+from services.billing.transfers.left_behind import release_left_behind
 from services.billing.transfers.schedule import ASKED_FOR, retry_transfers
 from services.billing.transfers.store import list_transfers
 from shared.database import Clock, read_transaction
@@ -32,6 +33,8 @@ def transfer_routes(engine: Engine, clock: Clock) -> APIRouter:
     @routes.post("/transfers/retry")
     def retry(body: RetryTransfers) -> RetriedResponse:
         """Retries the transfer of one credit, or all transfers with a problem, ahead of their schedule."""
+        if body.credit is not None:
+            release_left_behind(engine, body.credit)
         due_at = clock() if body.credit is None else ASKED_FOR
         return RetriedResponse(transfers=retry_transfers(engine, due_at, body.credit))
 

@@ -47,6 +47,7 @@ from services.billing.transfers.connectors.connector import (
     SystemUnreachable,
 )
 from services.billing.transfers.connectors.upserting import Upserting
+from services.billing.transfers.left_behind import wait_if_left_behind
 from services.billing.transfers.payouts import amount_to_book, check_payout
 from services.billing.transfers.schedule import (
     ASKED_FOR,
@@ -213,10 +214,8 @@ def transfer_credits(
     for transfer in _each_locked(engine, (one for one in transfers if one.reference not in failed), clock):
         beat()
         with setting_aside(_QUEUE, transfer.reference):
-            if transfer.system not in (None, NO_CONNECTOR, getattr(connector, "name", None)):
-                log.warning(
-                    "billing.transfer.left-behind", reference=transfer.reference, system=transfer.system
-                )
+            if wait_if_left_behind(engine, transfer, getattr(connector, "name", None), clock()):
+                continue
             now = clock()
             line, ends_at = credit_line(engine, transfer, zone, now)
             is_ended, wait_ms = ends_at is not None and ends_at <= now, None

@@ -1,0 +1,34 @@
+"""After a switch of billing systems, keeps a credit that the old system may deduct from the new system."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from sqlalchemy import Engine, Row
+
+from services.billing.tables import credit_transfers
+from services.billing.transfers.schedule import CHECK_EVERY_MS, update_transfers
+from services.billing.transfers.store import NO_CONNECTOR
+
+_PROBLEM = "the previous billing system may deduct this credit: "
+_transfer = credit_transfers.c
+
+
+def wait_if_left_behind(engine: Engine, transfer: Row[Any], system: str | None, now: int) -> bool:
+    """Gives the transfer a problem and returns True if it was sent to a system other than `system`."""
+    if transfer.system in (None, NO_CONNECTOR, system) or not (transfer.written or transfer.unanswered):
+        return False
+    problem = (
+        f"{_PROBLEM}it was sent to {transfer.system} as {transfer.reference}. If it is on an invoice there, "
+        "record that deduction. Otherwise delete its line there. Only then check again "
+        f"(`garant credit retry {transfer.credit}`), because that sends what is open to the new system"
+    )
+    is_unchanged = _transfer.number == transfer.number, _transfer.system == transfer.system
+    update_transfers(engine, *is_unchanged, problem=problem, next_attempt_at=now + CHECK_EVERY_MS)
+    return True
+
+
+def release_left_behind(engine: Engine, credit: str) -> None:
+    """Forgets that the old system got the credit, but only if staff could already read that problem."""
+    waits = _transfer.credit == credit, _transfer.problem.startswith(_PROBLEM)
+    update_transfers(engine, *waits, system=NO_CONNECTOR, written=None, unanswered=None, problem=None)

@@ -1,0 +1,91 @@
+"""After a switch of billing systems, a credit that the first system has waits for a person."""
+
+import pytest
+from sqlalchemy import update
+
+from garant.money import Amount
+from services.billing.invoices.settlements import settle_credit
+from services.billing.tables import credit_transfers
+from services.billing.transfers.connectors.upserting import Upserting
+from services.billing.transfers.store import list_transfers
+from shared.database import write_transaction
+from tests.billing.helper import CREDIT, ON_BOTH, credit
+from tests.billing.transfers.test_connectors import Spreadsheet, transfer
+
+
+class SecondSystem:
+    """Notes the amounts that it is sent."""
+
+    name = "kafka"
+
+    def __init__(self):
+        self.amounts, self.connector = [], Upserting(self)
+
+    def find(self, _credit):
+        return []
+
+    def put_on_next_invoice(self, credit, _placed=None):
+        self.amounts.append(credit.amount)
+
+
+@pytest.fixture
+def first(billing, tmp_path):
+    """The first system, which has a credit of 20.00."""
+    billing.start()
+    billing.book(credit("20.00"))
+    sheet = Spreadsheet(billing, tmp_path / "credits.csv")
+    assert transfer(billing, sheet.connector) is None
+    return sheet
+
+
+@pytest.fixture
+def second(first):
+    return SecondSystem()
+
+
+def change_transfer(billing, **values):
+    with write_transaction(billing.engine) as connection:
+        connection.execute(update(credit_transfers).values(values))
+
+
+@ON_BOTH
+@pytest.mark.parametrize("sent", [{"written": 20_00}, {"written": None, "unanswered": "deduct"}])
+def test_it_goes_to_the_second_system_only_once_a_person_retries_that_credit(billing, http, second, sent):
+    change_transfer(billing, **sent)
+    # Neither a retry from before the problem was shown, nor a retry of all problems decides anything.
+    for body in ({"credit": CREDIT}, {}):
+        assert http.post("/transfers/retry", json=body).json() == {"transfers": 1}
+        problem = transfer(billing, second.connector)
+        assert f"csv as {CREDIT}#1" in problem
+        assert f"`garant credit retry {CREDIT}`" in problem
+    assert second.amounts == []
+    for _ in range(2):
+        assert http.post("/transfers/retry", json={"credit": CREDIT}).json() == {"transfers": 1}
+        assert (transfer(billing, second.connector), second.amounts) == (None, [20_00])
+
+
+def test_it_is_never_sent_if_the_first_systems_invoice_is_recorded(billing, second):
+    assert transfer(billing, second.connector)
+    settle_credit(
+        billing.engine, "S-1", CREDIT, Amount(20_00), f"{CREDIT}#1", "deducted", billing.clock, document="R-1"
+    )
+    assert (transfer(billing, second.connector), second.amounts) == (None, [])
+    assert billing.read(list_transfers, 0, 100, waiting=True) == []
+
+
+def test_it_still_waits_when_it_is_paid_out_because_the_first_system_would_pay_it_too(billing, http, second):
+    settle_credit(billing.engine, "S-1", CREDIT, Amount(20_00), "K-1", "paid out", billing.clock)
+    assert transfer(billing, second.connector)
+    http.post("/transfers/retry", json={"credit": CREDIT})
+    assert (transfer(billing, second.connector), any(second.amounts)) == (None, False)
+
+
+def test_the_first_system_goes_on_after_a_switch_back(billing, first, second):
+    assert transfer(billing, second.connector)
+    first.issue_invoice("2026-01-15")
+    assert (first.deducted(), second.amounts) == (20_00, [])
+
+
+def test_a_credit_that_the_first_system_never_got_does_not_wait(billing, second):
+    change_transfer(billing, written=None)
+    assert (transfer(billing, second.connector), second.amounts) == (None, [20_00])
