@@ -157,6 +157,8 @@ OPT_OUTS = Leavers(leavers, hash_keys)
 ERASURES = Leavers(leavers, hash_keys, "erased ")
 """Hashes of what was erased, so that imports and restores do not bring it back. The hashed values are a
 person's addresses and contact id, "account " plus a customer's id, and an email's content digest."""
+REMOVED_STAFF = Leavers(leavers, hash_keys, "staff ")
+"""The hashed addresses of staff who were removed. A hash does not count while `staff` has the address."""
 
 customer_domains = Table(
     "customer_domains",

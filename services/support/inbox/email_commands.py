@@ -36,6 +36,7 @@ from services.support.inbox.ingest_email import apply_decision
 from services.support.inbox.received_email import ReceivedEmail, parse_received_email
 from services.support.inbox.store import RELEASABLE
 from services.support.inbox.urgent_replies import route_urgent_reply
+from services.support.notifications.recipients import without_removed_staff
 from services.support.settings import SupportSettings
 from services.support.subscriptions.accepted_terms import read_severity_words
 from services.support.tables import messages, ticket_message_ids
@@ -277,7 +278,7 @@ def _release_as_authenticated(
         domain_accounts=find_domain_accounts(connection, received) if contact is None else (),
     )
     as_written = replace(email, parsed=replace(email.parsed, automatic=received.parsed.automatic))
-    decision = classify_email(email, context, settings)
+    decision = classify_email(email, context, without_removed_staff(connection, settings))
     decision = route_urgent_reply(connection, settings, as_written, row.message, context, decision)
     if decision.state in ("quarantined", "automatic") and decision.ticket is None:
         raise InvalidRequest(f"nothing follows from email {row.message}: {decision.reason}")

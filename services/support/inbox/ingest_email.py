@@ -33,6 +33,7 @@ from services.support.inbox.store import HandledEmail, advance_position, store_m
 from services.support.inbox.unsent_answers import report_unsent_answer
 from services.support.inbox.urgent_replies import route_urgent_reply
 from services.support.installation.sign_in.links import find_quoted_links, revoke_links
+from services.support.notifications.recipients import without_removed_staff
 from services.support.settings import SupportSettings
 from services.support.subscriptions.accepted_terms import read_severity_words
 from services.support.tables import ERASED, ERASURES, outgoing_emails
@@ -153,7 +154,7 @@ def _handle_email(
     if (handled := _handle_bounce(connection, settings, email, clock)) is not None:
         return handled
     context = read_context(connection, email, settings)
-    decision = classify_email(email, context, settings)
+    decision = classify_email(email, context, without_removed_staff(connection, settings))
     decision = as_classified = route_urgent_reply(connection, settings, email, number, context, decision)
     if email.fetched.uid != NO_UID:
         decision = revise_decision(connection, email, context, decision)

@@ -14,7 +14,7 @@ from services.support.email.reading.own_addresses import is_our_mailbox
 from services.support.installation.sign_in.links import digest_of
 from services.support.installation.staff.staff_access import find_staff
 from services.support.settings import SupportSettings
-from services.support.tables import outgoing_emails, ticket_email_opt_outs
+from services.support.tables import REMOVED_STAFF, outgoing_emails, ticket_email_opt_outs
 from shared.database import insert_missing
 
 
@@ -31,15 +31,29 @@ def list_invited(connection: Connection, role: Role | None) -> list[str]:
     return []
 
 
+def without_removed_staff(connection: Connection, settings: SupportSettings) -> SupportSettings:
+    """The settings without the addresses of staff who were removed, and have not come back since."""
+    removed = set(REMOVED_STAFF.find(connection, (*settings.staff, *settings.alert_to)))
+    if not removed:
+        return settings
+    present = {one.email.lower() for one in find_staff(connection) if one.email and one.roles != []}
+    gone = {address for address in removed if address.lower() not in present}
+    lists = {"staff": settings.staff, "alert_to": settings.alert_to}
+    kept = {name: tuple(one for one in addresses if one not in gone) for name, addresses in lists.items()}
+    return settings.model_copy(update=kept)
+
+
 def list_alert_recipients(
     connection: Connection, settings: SupportSettings, role: Role | None = None
 ) -> Sequence[str]:
     """The addresses that get an alert meant for `role`, or an alert meant for everybody if `role` is None."""
+    settings = without_removed_staff(connection, settings)
     return _without_mailbox(settings.alert_to or settings.staff or list_invited(connection, role), settings)
 
 
 def list_ticket_staff(connection: Connection, settings: SupportSettings) -> Sequence[str]:
     """The addresses of the staff who are emailed about tickets' deadlines and handovers."""
+    settings = without_removed_staff(connection, settings)
     addresses = settings.staff or list_invited(connection, Role.SUPPORT) or settings.alert_to
     return _without_mailbox(addresses, settings)
 
