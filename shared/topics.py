@@ -63,6 +63,8 @@ PROBE_TARGETS = Topic(
 )
 LOCATION_KEY_PREFIX = "location/"
 """The prefix of a location's key on `probe.targets`. No target id can begin with it."""
+SIGNING_KEY_PREFIX = "signing-key/"
+"""The prefix of the records on `probe.targets` that have a public signing key in a header, and no value."""
 PROBE_LOCATIONS = Topic(
     "probe.locations",
     "What the receiver has heard last from each location, and from each alert of another monitor.",

@@ -21,6 +21,7 @@ from cli.terminal.options import json_option
 from cli.terminal.output import print_rows
 from garant.client import SUPPORT
 from garant.client.support.backups import CONFIRM_REVIEW, GET_BACKUPS
+from shared.conditions.collect import list_empty_databases
 
 archive = click.Group(
     "archive",
@@ -141,7 +142,8 @@ def restore(location: str) -> None:
 def align(service: Service, last_invoice: str | None) -> None:
     """Resynchronise a database with Kafka after a restore.
 
-    Run it before the service starts.
+    Run it before the service starts. It also lets a service that waits with an empty database go on without
+    the lost data.
     """
     if last_invoice is not None and service != "billing":
         raise click.UsageError("--last-invoice is for billing only")
@@ -164,7 +166,7 @@ def review(confirm: bool, discard_news: bool = False) -> None:
     from cli.archive.print_review import print_review  # only this command needs the console's texts
 
     if (pending := SUPPORT.call(GET_BACKUPS).review) is None:
-        click.echo("No restore awaits review.")
+        click.echo("\n".join(list_empty_databases()) or "No restore awaits review.")
         return
     print_review(pending)
     if confirm:

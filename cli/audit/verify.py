@@ -23,6 +23,7 @@ from garant.client.support.backups import GET_BACKUPS
 from garant.errors import OperatorError
 from garant.events.codec import encode
 from services.sla.projections.engine.sla_projection import JournalCorrupted
+from shared.conditions.collect import list_empty_databases
 from shared.locales.plurals import counted
 from shared.runtime.checkout import link_docs
 from shared.user_input.durations import read_seconds
@@ -106,8 +107,9 @@ def verify(
 
 
 def _note_restore(findings: Findings) -> None:
-    """Adds a note if staff have yet to review a restore. Does nothing if support cannot be asked. An auditor
-    may have no access to support."""
+    """Adds a note if a database is lost, or if staff have yet to review a restore. Does nothing if the
+    services cannot be asked. An auditor may have no access to them."""
+    findings.left_out.extend(list_empty_databases())
     with suppress(OperatorError):
         if SUPPORT.call(GET_BACKUPS, timeout_s=5.0).review:
             findings.left_out.append(

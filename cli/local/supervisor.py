@@ -17,6 +17,7 @@ from cli.local.child_process import ForkedProcess, ends_with_starter, stop_proce
 from cli.local.ports import HOST, accepts
 from cli.local.run_state import Component
 from garant.client import send_request
+from shared.conditions.collect import DATABASE_EMPTY
 from shared.security.private_files import make_private_folder
 from shared.service.health import check_port
 
@@ -55,6 +56,8 @@ class SupervisedProgram:
         self.process: subprocess.Popen[bytes] | ForkedProcess | None = None
         self.sharing: list[SupervisedProgram] = []
         """The programs that share one process, including this one. They all hold the same list object."""
+        self.empty_database = ""
+        """The program's explanation, if it waits because its database is empty."""
         self.crashes = 0
         self.started_at = 0.0
         self.start_at = 0.0
@@ -90,9 +93,12 @@ class SupervisedProgram:
         if self.program.ready_url is None:
             return all(accepts(port) for port in self.program.ports)
         try:
-            return send_request("GET", self.program.ready_url, timeout_s=2).status == 200
+            response = send_request("GET", self.program.ready_url, timeout_s=2)
         except OSError:
             return False
+        if f'"condition":"{DATABASE_EMPTY}"' in response.text:
+            self.empty_database = response.json()["wrong"][0]
+        return response.status == 200
 
     def component(self) -> Component:
         return Component(
@@ -161,6 +167,10 @@ class Supervisor:
     def waiting(self) -> list[str]:
         """The names of the programs that are not ready."""
         return [one.program.name for one in self._all if one.state != "ready" and not one.program.after]
+
+    def list_empty_databases(self) -> list[str]:
+        """The explanations of the programs that have waited because their database was empty."""
+        return [one.empty_database for one in self._all if one.empty_database]
 
     def components(self) -> tuple[Component, ...]:
         return tuple(one.component() for one in self._all)

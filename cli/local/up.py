@@ -247,13 +247,17 @@ def _wait_until_ready(
     backs_up: bool,
 ) -> None:
     """Waits until all programs are ready. After 90 seconds it names those that are not, and goes on waiting.
-    Prints `heading` as soon as the console answers."""
-    deadline = time.monotonic() + _READY_S
+    Prints `heading` as soon as the console answers, and at once why a service waits for its database."""
+    deadline, shown = time.monotonic() + _READY_S, set[str]()
     while waiting := supervisor.waiting():
+        lines = [f"[red]waiting[/]   {escape(one)}" for one in supervisor.list_empty_databases()]
         if time.monotonic() >= deadline:
-            console.print(
+            lines.append(
                 f"[red]not ready[/] after {_READY_S:g} s: {', '.join(waiting)}. Logs: {home / 'logs'}"
             )
+        if news := [line for line in lines if line not in shown]:
+            console.print("\n".join(news), soft_wrap=True)
+            shown.update(news)
             deadline = math.inf
             (home / _PROGRESS).unlink(missing_ok=True)  # the console then says what is wrong
             report_started()  # or systemd would stop the programs that do work

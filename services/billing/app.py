@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable
+from contextlib import ExitStack
 from functools import lru_cache, partial
 from pathlib import Path
 from typing import Any
@@ -71,8 +72,6 @@ from services.billing.transfers.webhook_upserts import decide_webhook_upserts
 from shared.database import (
     TRANSFERRING_CREDITS,
     Clock,
-    lock_database_file,
-    migrate,
     open_engine,
     read_transaction,
     wall_clock,
@@ -84,6 +83,7 @@ from shared.database.long_lists import MAX_IN_QUERY
 from shared.database.queues import run_queue
 from shared.database.write_guard import WriteGuard
 from shared.kafka.connection import KafkaConnection
+from shared.restore.new_database import NewDatabaseGate
 from shared.restore.watch import RestoreWatch
 from shared.runtime.metrics import update_lag
 from shared.security.tokens import caller_token, service_token
@@ -110,15 +110,17 @@ async def serve(
     """
     check_port(settings.host, settings.port, "GARANT_BILLING_PORT")
     engine = open_engine(settings.engine_url(home), BILLING_DATABASE)
-    with lock_database_file(engine, BILLING_DATABASE):
-        await asyncio.to_thread(migrate, engine, BILLING_DATABASE, DatabaseSettings().wait_s)
+    with ExitStack() as locks:
+        locks.callback(engine.dispose)
+        database = NewDatabaseGate(kafka, engine, BILLING_DATABASE, locks)
+        if not await database.open_serving((settings.host, settings.port), DatabaseSettings().wait_s):
+            return
         guard = await asyncio.to_thread(guard_writes, engine, home)
         try:
             await _run(settings, kafka, engine, guard, home, clock)
         except Exception:
             guard.save_numbers()
             raise
-    engine.dispose()
 
 
 async def _run(

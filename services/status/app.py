@@ -9,14 +9,17 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
+from contextlib import ExitStack
 from functools import partial
 from pathlib import Path
 
 import structlog
+from kafka.errors import KafkaError
 from sqlalchemy import Engine
 from sqlalchemy.exc import DBAPIError, OperationalError
 from starlette.types import ASGIApp
 
+from garant.errors import OperatorError, Unavailable
 from services.sla.figures.budget_book import BudgetBook
 from services.sla.figures.replica import JournalReplica
 from services.sla.figures.report_store import ReportStore
@@ -85,12 +88,11 @@ from shared.database import (
     Clock,
     DatabaseUnusable,
     database_message,
-    lock_database_file,
-    migrate,
     open_engine,
     wall_clock,
 )
 from shared.locations.heard import HeardLocations
+from shared.restore.new_database import NewDatabaseGate
 from shared.restore.watch import RestoreWatch
 from shared.security.private_files import make_private_folder
 from shared.security.tokens import caller_token, service_token
@@ -103,7 +105,7 @@ from shared.web.support_client import SupportClient
 
 log = structlog.get_logger()
 
-_DATABASE_RETRY_S = 2.0
+_DATABASE_RETRY_S, _KEYS_RETRY_S = 2.0, 10.0
 
 
 async def serve(
@@ -121,8 +123,9 @@ async def serve(
     await asyncio.to_thread(make_private_folder, home)
     await asyncio.to_thread(settings.folder_path(home).mkdir, parents=True, exist_ok=True)
     engine = open_engine(settings.engine_url(home), DATABASE)
-    with lock_database_file(engine, DATABASE), short_collections():
-        await _run(settings, config, kafka, engine, home, clock)
+    with ExitStack() as locks, short_collections():
+        gate = NewDatabaseGate(kafka, engine, DATABASE, locks)
+        await _run(settings, config, kafka, engine, gate, home, clock)
     engine.dispose()
 
 
@@ -143,6 +146,7 @@ async def _run(
     config: PageConfig,
     kafka: KafkaSettings,
     engine: Engine,
+    gate: NewDatabaseGate,
     home: Path,
     clock: Clock,
 ) -> None:
@@ -155,7 +159,12 @@ async def _run(
         kafka, clock, projection.note_declaration, lambda one: interval_of(projection.state, one)
     )
     monitors = MonitorWatch(engine, projection, results, clock)
-    feed: PageFeed = PageFeed(folder, lambda: writer.has_page)
+
+    def has_page() -> bool:
+        """A page without staff's texts must not replace the public processes' copies while we wait."""
+        return writer.has_page and (written.known or not gate.problem)
+
+    feed: PageFeed = PageFeed(folder, has_page)
     writer = PageWriter(
         projection, consumer, written, folder, clock, monitors.mark_breaches, feed.note_change
     )
@@ -179,7 +188,7 @@ async def _run(
         return consumer.caught_up and projection.consumed_until is None
 
     def lacks_page() -> list[str]:
-        return [] if writer.has_page else problems() or ["the first page is being written"]
+        return [] if has_page() else problems() or ["the first page is being written"]
 
     token = service_token(TOKEN, settings.token, home)
     turns = PublishingTurns(consumer, engine, lambda: written.database_away)
@@ -189,7 +198,7 @@ async def _run(
     replica = JournalReplica()
     report = ReportStore(replica)
     budgets = BudgetBook(replica)
-    signer = Signer(engine, clock, settings.signing_key_file)
+    signer = Signer(engine, clock, settings.signing_key_file, kafka)
     builder = EvidenceBuilder(kafka, replica)
     support = SupportClient(
         settings.support_url,
@@ -285,7 +294,13 @@ async def _run(
         await restores.wait(beat)
         await deliver_notifications(engine, support, clock, beat)
 
-    forms = build_forms(engine, lambda: writer.site, clock, support=support)
+    async def record_activity(beat: Callable[[], None]) -> None:
+        while not restores.compared.is_set():  # rows from Kafka would hide since when rows are lost
+            beat()
+            await asyncio.sleep(0.5)
+        await record_published(engine, kafka, clock, beat)
+
+    forms = gate.guard(build_forms(engine, lambda: writer.site, clock, support=support))
 
     async def with_database(name: str, part: Callable[[Callable[[], None]], Task]) -> None:
         """Runs the background task `part` once the database answers. Restarts it after a database error."""
@@ -312,7 +327,7 @@ async def _run(
         "alerts": partial(despite_faults, "alerts", alerts.run, is_up_to_date, settings.gather_s),
         "alert emails": partial(despite_faults, "alert emails", deliver_alerts, engine, support, clock),
         "conditions": partial(despite_faults, "conditions", rounds.run),
-        "activity": partial(despite_faults, "activity", record_published, engine, kafka, clock),
+        "activity": partial(despite_faults, "activity", record_activity),
         "brand": partial(despite_faults, "brand", BRANDS.follow, engine, support),
         "webhooks": partial(deliver_calls, engine, rules, clock),
     }
@@ -335,9 +350,13 @@ async def _run(
         "writer": writer.run(partial(heartbeat.beat, "writer")),
         **{name: with_database(name, part) for name, part in needing_database.items()},
     }
-    until_ready = {"database": _prepare_database(engine, signer, database_ready)}
+    until_ready = {
+        "database": _prepare_database(gate, signer, database_ready),
+        "keys": _publish_keys(signer, restores),
+    }
+    address = settings.api_host, settings.api_port
     try:
-        await run_service(DATABASE, api, (settings.api_host, settings.api_port), parts, None, until_ready)
+        await run_service(DATABASE, gate.guard(api), address, parts, None, until_ready)
     finally:
         await events.close()
 
@@ -356,22 +375,37 @@ def _public_parts(
     }
 
 
-async def _prepare_database(engine: Engine, signer: Signer, ready: asyncio.Event) -> None:
-    """Migrates the database as soon as it answers, and publishes the signing key. Raises DatabaseUnusable if
-    a newer version has changed the database."""
-    problem = ""
+async def _prepare_database(gate: NewDatabaseGate, signer: Signer, ready: asyncio.Event) -> None:
+    """Opens the database as soon as it answers, and puts the signing key on the page. Raises DatabaseUnusable
+    if a newer version has changed the database, or another process uses its file."""
+    problem, is_open = "", False
     while True:
         try:
-            await asyncio.to_thread(migrate, engine, DATABASE)
-            await asyncio.to_thread(signer.current_key)
+            if not is_open:
+                await gate.open()
+            is_open = True
+            await asyncio.to_thread(signer.choose_key)
             ready.set()
             return
         except DBAPIError as error:
             log.warning("status.database.away", error=database_message(error))
-        except DatabaseUnusable as error:
-            if not isinstance(error.__cause__, OperationalError):
+        except (OperatorError, KafkaError) as error:
+            if isinstance(error, DatabaseUnusable) and not isinstance(error.__cause__, OperationalError):
                 raise
             if str(error) != problem:
                 log.warning("status.database.away", error=str(error))
             problem = str(error)
+        gate.decided.set()  # staff can change targets without the database
         await asyncio.sleep(_DATABASE_RETRY_S)
+
+
+async def _publish_keys(signer: Signer, restores: RestoreWatch) -> None:
+    """Exchanges the public signing keys with Kafka, as soon as both it and the database answer."""
+    await restores.compared.wait()
+    while True:
+        try:
+            await asyncio.to_thread(signer.current_key)
+            return
+        except (Unavailable, DBAPIError) as error:
+            log.warning("status.keys.waiting", kind=type(error).__name__)
+        await asyncio.sleep(_KEYS_RETRY_S)

@@ -8,12 +8,12 @@ from pathlib import Path
 from sqlalchemy import Engine
 
 from services.status import metrics
+from services.status.history.activity import note_lost_activity
 from services.status.settings import DATABASE, StatusSettings
 from services.status.subscribers.subscriptions import forget_former_subscribers
-from services.status.tables import FORMER_SUBSCRIBERS, activity, metadata
+from services.status.tables import FORMER_SUBSCRIBERS, activity
 from shared.database import Clock, wall_clock, write_transaction
 from shared.database.outbox_restore import open_stopped_database
-from shared.restore.notes import note_restored
 from shared.restore.watch import WatchedDatabase, report_to
 from shared.web.support_client import SupportClient
 
@@ -25,9 +25,14 @@ def describe_database(engine: Engine, support: SupportClient, clock: Clock) -> W
         with write_transaction(engine) as connection:
             forget_former_subscribers(connection, left, clock())
 
-    unprotected = metrics.LEAVERS_UNPROTECTED
     return WatchedDatabase(
-        "status", FORMER_SUBSCRIBERS, [activity.c.at], leave_again, report_to(support), unprotected
+        "status",
+        FORMER_SUBSCRIBERS,
+        [activity.c.at],
+        leave_again,
+        report_to(support),
+        metrics.LEAVERS_UNPROTECTED,
+        lambda connection, _: note_lost_activity(connection, clock()),
     )
 
 
@@ -35,5 +40,8 @@ def align_stopped(home: Path) -> list[str]:
     """Marks the configured database as restored, for `garant archive align`. Returns report lines."""
     database = open_stopped_database(StatusSettings().engine_url(home), DATABASE)
     with database as engine, write_transaction(engine) as connection:
-        note_restored(connection, metadata, "status", wall_clock())
-    return ["The status service has no events to copy. The review will list its open incidents."]
+        note_lost_activity(connection, wall_clock())
+    return [
+        "The status service copies its activity and public keys from Kafka when it starts.",
+        "The review will list its open incidents.",
+    ]

@@ -200,7 +200,8 @@ counters = Table(
     info=PRIMARY,
 )
 """Named values that describe a database restore: when it was noticed, and until when the data is intact. The
-rows are kept until these times are reported to the support service, where staff review the restore."""
+rows are kept until these times are reported to the support service, where staff review the restore. Other
+rows mark a new database, and the time for which the activity log is filled from Kafka."""
 
 notifications = Table(
     "notifications",
@@ -346,4 +347,4 @@ same `alert_at`, which is the start of the first of them, share one alert."""
 activity = activity_table(metadata)
 
 positions = offsets_table(metadata)
-"""The offsets up to which `uptime.changes` was read for the activity log."""
+"""The offsets up to which `uptime.changes` and `terms.events` were read for the activity log."""

@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import Callable
+from contextlib import ExitStack
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -43,14 +44,13 @@ from services.support.tickets.without_support import watch_new_tickets
 from shared.database import (
     Clock,
     WriteWatch,
-    lock_database_file,
-    migrate,
     open_engine,
     wall_clock,
     write_transaction,
 )
 from shared.database.event_outbox import publish_outbox
 from shared.kafka.connection import KafkaConnection
+from shared.restore.new_database import NewDatabaseGate
 from shared.restore.watch import RestoreWatch
 from shared.runtime.metrics import update_lag
 from shared.runtime.shared_process import return_large_blocks
@@ -83,13 +83,15 @@ async def serve(
         if port:
             check_port(settings.mail_listen_host, port, f"GARANT_SUPPORT_{name}")
     engine = open_engine(settings.engine_url(home), SUPPORT_DATABASE)
-    with lock_database_file(engine, SUPPORT_DATABASE):
-        await asyncio.to_thread(migrate, engine, SUPPORT_DATABASE, DatabaseSettings().wait_s)
+    with ExitStack() as locks:
+        locks.callback(engine.dispose)
+        database = NewDatabaseGate(kafka, engine, SUPPORT_DATABASE, locks)
+        if not await database.open_serving((settings.host, settings.port), DatabaseSettings().wait_s):
+            return
         with write_transaction(engine) as connection:
             ensure_notifications_start(connection, clock)  # on the first start, stores the current time
             replace_placeholder_sender(connection, settings.address)
         await _run(settings, kafka, engine, service_token(TOKEN, settings.token, home), clock)
-    engine.dispose()
 
 
 async def _run(

@@ -15,12 +15,13 @@ from shared.kafka.cloudevents import PUBLISH_SOURCE, author_of
 from shared.kafka.topic_reader import KafkaRecord
 
 
-def find_published(records: Iterable[KafkaRecord]) -> Iterator[dict[str, Any]]:
+def find_published(records: Iterable[KafkaRecord], own: str = PUBLISH_SOURCE) -> Iterator[dict[str, Any]]:
     """Yields activity log rows for the events published by Garant's command line or by third-party producers.
-    Measurements without an author are skipped, because external monitors send them all day."""
+    Measurements without an author are skipped, because external monitors send them all day. Of Garant's
+    own events, only those with the source `own` count."""
     for record in records:
         source = dict(record.headers).get("ce_source") or b""
-        if source.startswith(b"/garant/") and source != PUBLISH_SOURCE.encode():
+        if source.startswith(b"/garant/") and source != own.encode():
             continue
         try:
             event = decode_event(record.value or b"")

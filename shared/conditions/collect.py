@@ -16,7 +16,9 @@ from shared.conditions.declarations import group_findings, read_declarations
 
 SERVICES = (SLA, BILLING, SUPPORT, STATUS)
 """The services that together report all conditions. The status service also reports those of the agents."""
-UNWELL = ("unreachable", "instances_unreachable", "not_ready")
+DATABASE_EMPTY = "database_empty"
+"""The condition of a service that waits because its database is empty beside a history."""
+UNWELL = ("unreachable", "instances_unreachable", "not_ready", DATABASE_EMPTY)
 """If a service has one of these conditions, it may have further conditions that it could not report."""
 _DECLARING = ("probe", *(one.name for one in SERVICES))
 """The processes that are asked for conditions. All others are only asked whether they are ready, so that no
@@ -40,6 +42,12 @@ def collect_conditions(
     repeated = {("location_silent", case.subject) for name, case in findings if name in NOT_CALLING}
     findings = [(name, case) for name, case in findings if (name, case.subject) not in repeated]
     return group_findings({one.name: one for one in found}, findings)
+
+
+def list_empty_databases() -> list[str]:
+    """Asks the services, and returns the explanation of each that waits because its database is empty."""
+    found = collect_conditions((one.name, one.url) for one in (BILLING, STATUS, SUPPORT))
+    return [case.detail for one in found if one.name == DATABASE_EMPTY for case in one.cases]
 
 
 def drop_pending(conditions: Iterable[ActiveCondition]) -> list[ActiveCondition]:

@@ -121,7 +121,7 @@ def open_stopped_database(url: str, database: DatabaseConfig) -> Iterator[Engine
     """Opens and migrates the database of a stopped service. Raises NotAligned if it still runs."""
     engine = open_engine(url, database)
     try:
-        migrate(engine, database)
+        migrate(engine, database, marks_new=True)
         with (
             translate_database_errors(database),
             lock_database_file(engine, database),

@@ -14,9 +14,11 @@ from alembic.script import ScriptDirectory
 from sqlalchemy import (
     Connection,
     Engine,
+    column,
     func,
     inspect,
     select,
+    table,
 )
 from sqlalchemy.exc import DBAPIError, OperationalError
 
@@ -38,10 +40,14 @@ _alembic_in_use = threading.Lock()
 _RETRY_S = 0.5
 _LOCK_CONFLICTS = ("55P03", "40P01")
 """PostgreSQL's lock_not_available and deadlock_detected."""
+COUNTERS, _NEW = table("counters", column("name"), column("last")), "database.new"
+IS_NEW = COUNTERS.c.name == _NEW
+"""Selects the row of a service's table `counters` that marks its database as new."""
 
 
-def migrate(engine: Engine, config: DatabaseConfig, wait_s: float = 0) -> None:
-    """Migrates the schema to this version. Instances that start together wait for one another.
+def migrate(engine: Engine, config: DatabaseConfig, wait_s: float = 0, *, marks_new: bool = False) -> None:
+    """Migrates the schema to this version. Instances that start together wait for one another. With
+    `marks_new`, a database that had no schema is marked as new: see `shared.restore.new_database`.
 
     Raises DatabaseUnusable if the database is unreachable for `wait_s`, or a newer version has migrated it.
     """
@@ -57,7 +63,10 @@ def migrate(engine: Engine, config: DatabaseConfig, wait_s: float = 0) -> None:
                     wait = "2s" if attempt % 10 == 9 else "250ms"
                     connection.execute(select(func.set_config("lock_timeout", wait, True)))
                 refuse_newer(connection, config)
+                is_new = not MigrationContext.configure(connection).get_current_heads()
                 apply_migrations(connection, config)
+                if is_new and marks_new:
+                    connection.execute(COUNTERS.insert().values(name=_NEW, last=1))
             return
         except DBAPIError as error:
             if getattr(error.orig, "sqlstate", None) not in _LOCK_CONFLICTS:

@@ -7,6 +7,7 @@ from sqlalchemy import Connection, Engine, MetaData, delete, func, select
 from shared.activity.store import activity_row
 from shared.database import insert_missing, write_transaction
 from shared.database.outbox_restore import read_counter
+from shared.database.schema import COUNTERS, IS_NEW
 from shared.requests.support.backups import RestoreReport
 
 _NOTICED_AT, _INTACT_UNTIL = "restore.noticed_at", "restore.intact_until"
@@ -14,7 +15,9 @@ _NOTICED_AT, _INTACT_UNTIL = "restore.noticed_at", "restore.intact_until"
 
 def note_restored(connection: Connection, tables: MetaData, service: str, now: int) -> RestoreReport:
     """Records in the tables `counters` and `activity` that a restore was detected at `now` (ms). Returns the
-    report for the support service. If a restore is already recorded, returns its report unchanged."""
+    report for the support service. If a restore is already recorded, returns its report unchanged.
+    A new database is thereby taken into use."""
+    connection.execute(COUNTERS.delete().where(IS_NEW))
     if noted := read_unreported(connection, tables, service):
         return noted
     counters, activity = tables.tables["counters"], tables.tables["activity"]

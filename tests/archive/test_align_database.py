@@ -188,18 +188,15 @@ def test_an_empty_database_gets_all_tickets_back_and_publishes_nothing(
     assert "0 events restored from Kafka" in align_database(topics, "support")
 
 
-def test_support_resynchronises_its_dump_when_it_starts_but_no_empty_database(
+def test_support_resynchronises_its_dump_when_it_starts(
     topics: KafkaSettings, new_database: NewDatabase
 ) -> None:
-    """A wrong URL must not go unnoticed."""
-    before, dump, empty = (new_database(SUPPORT_DATABASE) for _ in range(3))
+    before, dump = (new_database(SUPPORT_DATABASE) for _ in range(2))
     new = NewTicket(Requester("A-1", None, "fr", "S-1"), "serious", Instant(wall_clock() - 1_000), "api")
     for engine in (dump, before, before):
         with write_transaction(engine) as connection:
             open_ticket(connection, new, wall_clock)
     publish(topics, before, TICKET_OUTBOX)
-    with pytest.raises(DatabaseOutOfSync, match="run `garant archive align support`"):
-        restore_at_start(topics, empty, wall_clock)
     restore_at_start(topics, dump, wall_clock)
     assert unsent(dump, TICKET_OUTBOX) == []
     with read_transaction(dump) as connection:

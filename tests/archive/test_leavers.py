@@ -334,7 +334,7 @@ def test_a_new_kafka_gets_the_leavers_again_and_the_review_does_not_vouch_for_it
     )
     ensure_topics(garant_at.kafka)
     with write_transaction(garant_at.engines["status"]) as connection:
-        status_watch.note_restored(connection, status_watch.metadata, "status", CLOCK())
+        status_watch.note_lost_activity(connection, CLOCK())
     garant_at.run("status")
     assert {one.key for one in read_topic(garant_at.kafka, LEAVERS)} == keys
     assert not review().is_kafka_intact

@@ -66,14 +66,13 @@ class Installation:
             bootstrap=self._broker.bootstrap, target_partitions=4, account_partitions=3
         )
 
-    def start(self, *names: str) -> None:
-        """Start services that do not run, all by default. Return once they are ready."""
+    def start(self, *names: str, path: str = "/ready") -> None:
+        """Start services that do not run, all by default. Return once `path` says that they are ready."""
         starting = [name for name in names or SERVICES if name not in self._running]
         for name in starting:
             self._running[name] = process_starter().start(["run", name], self._environment(), self._log(name))
         for name in starting:  # the status page is not ready without its targets
-            path = "/live" if name == "status" else "/ready"
-            eventually(lambda name=name, path=path: self._is_ready(name, path))
+            eventually(lambda name=name: self.is_ready(name, "/live" if name == "status" else path))
 
     def kill(self, *names: str) -> None:
         """Kill services, all by default."""
@@ -83,7 +82,7 @@ class Installation:
     def request(self, service: str, method: str, path: str, body: Any = None) -> Any:
         """What the API of a service answers; it must succeed."""
         headers = {"Authorization": f"Bearer {_TOKEN}", "Garant-Author": "vera"}
-        response = send_request(method, self._address(service) + path, body, headers)
+        response = send_request(method, self.address(service) + path, body, headers)
         assert response.status < 300, response.text
         return response.json() if response.text else None
 
@@ -106,11 +105,15 @@ class Installation:
                 "pg_dump", "--format=custom", f"--file={self._dump_file(name)}", self._url(name)
             )
 
+    def empty(self, name: str) -> None:
+        """Replace a database by one without tables."""
+        self._execute(f"DROP DATABASE {name} WITH (FORCE)")
+        self._execute(f"CREATE DATABASE {name}")
+
     def restore(self, *names: str) -> None:
         """Replace databases by their dumps."""
         for name in names:
-            self._execute(f"DROP DATABASE {name} WITH (FORCE)")
-            self._execute(f"CREATE DATABASE {name}")
+            self.empty(name)
             self._run_postgres(
                 "pg_restore", "--exit-on-error", f"--dbname={self._url(name)}", self._dump_file(name)
             )
@@ -164,10 +167,10 @@ class Installation:
             "GARANT_SLA_SNAPSHOT_EVERY_S": "1",
             "GARANT_BILLING_ISSUE_EVERY_S": "3600",
             "GARANT_STATUS_PORT": str(self._ports["status_public"]),
-            "GARANT_STATUS_PUBLIC_URL": self._address("status_public"),
+            "GARANT_STATUS_PUBLIC_URL": self.address("status_public"),
         }
         for call in ("STATUS_SUPPORT", "BILLING_SUPPORT", "BILLING_STATUS"):
-            environment[f"GARANT_{call}_URL"] = self._address(call.partition("_")[2].lower())
+            environment[f"GARANT_{call}_URL"] = self.address(call.partition("_")[2].lower())
             environment[f"GARANT_{call}_TOKEN"] = _TOKEN
         for name in DATABASES:
             port = "GARANT_STATUS_API_PORT" if name == "status" else f"GARANT_{name.upper()}_PORT"
@@ -176,10 +179,10 @@ class Installation:
             environment[f"GARANT_{name.upper()}_DATABASE_URL"] = self._url(name)
         return environment | self.settings
 
-    def _address(self, name: str) -> str:
+    def address(self, name: str) -> str:
         return f"http://{HOST}:{self._ports[name]}"
 
-    def _is_ready(self, name: str, path: str) -> bool:
+    def is_ready(self, name: str, path: str = "/ready") -> bool:
         assert self._running[name].poll() is None, self._log(name).read_text()
         return is_ready(self._ports[name], path)
 

@@ -58,8 +58,9 @@ def start(tmp_path, monkeypatch):
         page.stop()
 
 
-def test_an_instance_that_has_read_nothing_says_so_and_stays_out_of_service(topics, start):
-    page = start(garant_kafka_bootstrap=f"127.0.0.1:{free_port()}")
+def test_an_instance_that_has_read_nothing_says_so_and_stays_out_of_service(topics, start, engine):
+    url = engine.url.render_as_string(hide_password=False)  # a new database would wait for Kafka
+    page = start(garant_kafka_bootstrap=f"127.0.0.1:{free_port()}", garant_status_database_url=url)
     for method, path, body in (
         ("GET", "/targets", None),
         ("GET", "/targets/api-target", None),

@@ -65,7 +65,14 @@ from services.status.terms.public_terms import choose_targets_note, public_terms
 from shared import calendar
 from shared.kafka.cloudevents import origin_scope
 from shared.terms.versions import TermsRejected, TermsVersion, TermsVersions, publish_terms
-from shared.topics import LOCATION_KEY_PREFIX, PROBE_TARGETS, TERMS_EVENTS, UPTIME_CHANGES, Topic
+from shared.topics import (
+    LOCATION_KEY_PREFIX,
+    PROBE_TARGETS,
+    SIGNING_KEY_PREFIX,
+    TERMS_EVENTS,
+    UPTIME_CHANGES,
+    Topic,
+)
 
 _FORGET_EVERY = 256
 """Old states are dropped each time a target has gained this many, to keep memory bounded."""
@@ -319,6 +326,8 @@ class PageProjection:
         except Undecodable as error:
             raise UnusableRecord(str(error)) from None
         removed = key.decode(errors="replace")
+        if removed.startswith(SIGNING_KEY_PREFIX):
+            return False
         if isinstance(event, LocationConfigured):
             self.state.locations[event.location] = event
             (self.state.trusted.add if event.trusted else self.state.trusted.discard)(event.location)

@@ -33,7 +33,7 @@ _TIMEOUT_S = 8.0
 _TURNS = 400
 """How many times to poll, 20 ms apart, for an event to be applied. Polls are counted instead of seconds,
 because a deadline could pass while the machine is stalled and the consumer cannot run."""
-_SOURCE = "/garant/status"
+STATUS_SOURCE = "/garant/status"
 
 
 async def until_applied(is_applied: Callable[[], bool], turns: int = _TURNS) -> bool:
@@ -91,15 +91,15 @@ class EventPublisher:
             # An attempt that timed out may still arrive after the next one. The duplicate would be judged
             # again, perhaps on another day. With the same origin header, the journal drops it instead.
             headers[ORIGIN] = str(Origin(f"status.terms.{sha256(data).hexdigest()[:32]}", 0, 0))
-        await self._send(TOPIC_OF[type(event)], key_of(event), data, type(event).__name__, headers)
+        await self.send(TOPIC_OF[type(event)], key_of(event), data, type(event).__name__, headers)
 
     async def publish_removal(self, topic: Topic, key: str, author: str) -> None:
         """Publishes a tombstone (a record without a value) for `key`, with `author` in a header. Raises
         Unavailable if Kafka fails."""
         type_name = f"{topic.records[0].__name__}Removed"
-        await self._send(topic, key.encode(), None, type_name, {AUTHOR: author})
+        await self.send(topic, key.encode(), None, type_name, {AUTHOR: author})
 
-    async def _send(
+    async def send(
         self,
         topic: Topic,
         key: bytes | None,
@@ -107,11 +107,12 @@ class EventPublisher:
         type_name: str,
         more_headers: Mapping[str, str] | None = None,
     ) -> None:
+        """Publishes a record, which has no value if `data` is None. Raises Unavailable if Kafka fails."""
         now = self._clock()
         headers = event_headers(
             data if data is not None else b"%b %d" % (key or b"", now),
             type_name=type_name,
-            source=_SOURCE,
+            source=STATUS_SOURCE,
             time_ms=now,
             author=current_author(),
         )

@@ -17,7 +17,6 @@ from garant.events import TicketOpened
 from services.support.installation.backups.review import (
     DUMPED_AT,
     add_to_review,
-    is_review_open,
     note_for_review,
     start_review,
 )
@@ -34,7 +33,6 @@ from shared.database.outbox_restore import (
     describe_restored,
     open_stopped_database,
     publish_again,
-    read_counter,
     take_lost_events,
 )
 from shared.requests.support.backups import RestoreReport
@@ -49,17 +47,10 @@ unknown. If a new ticket reused one, a reply to the lost ticket would end up wit
 
 
 def restore_at_start(kafka: KafkaSettings, engine: Engine, clock: Clock) -> None:
-    """Resynchronises a database that is older than Kafka. Raises DatabaseOutOfSync if an operator has to
-    decide: either Kafka is older, or the database has no events and is not known to have been restored. An
-    empty database may mean a wrong URL, and nobody would notice that all texts and contacts are missing."""
+    """Resynchronises a database that is older than Kafka. Raises DatabaseOutOfSync if Kafka is older."""
     try:
         compare_with_log(kafka, engine, EVENT_OUTBOX, clock)
     except DatabaseBehind:
-        with read_transaction(engine) as connection:
-            if not (
-                read_counter(connection, counters, EVENT_OUTBOX.topic.name) or is_review_open(connection)
-            ):
-                raise
         report = restore_database(kafka, engine, clock, publishes_again=False)
         log.warning("support.database.restored", report=report)
         compare_with_log(kafka, engine, EVENT_OUTBOX, clock)

@@ -7,6 +7,7 @@ from sqlalchemy import event
 
 from cli.local.ports import free_port
 from shared.database import DatabaseUnusable, migrate
+from shared.restore import new_database
 from shared.settings import KafkaSettings
 from tests.databases import empty_url
 
@@ -17,12 +18,12 @@ async def test_the_operator_is_told_what_to_do(service, tmp_path, clean_environm
     def end_connection(_connection, _cursor, *_):
         return "SELECT pg_terminate_backend(pg_backend_pid())", {}
 
-    def migrate_then_fail(engine, *arguments):
-        migrate(engine, *arguments)
+    def migrate_then_fail(engine, *arguments, **options):
+        migrate(engine, *arguments, **options)
         event.listen(engine, "before_cursor_execute", end_connection, retval=True)
 
     app = import_module(f"services.{service}.app")
-    clean_environment.setattr(app, "migrate", migrate_then_fail)
+    clean_environment.setattr(new_database, "migrate", migrate_then_fail)
     with empty_url("postgresql", tmp_path) as url:
         settings = getattr(app, f"{service.title()}Settings")(database_url=url, port=free_port())
         with pytest.raises(DatabaseUnusable, match=f"The {service} database failed .* start {service} again"):

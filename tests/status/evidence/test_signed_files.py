@@ -13,17 +13,22 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 from psutil import Process
 
+from cli.local.ports import free_port
 from garant.client import STATUS
 from garant.client.status.account_month import GET_PORTAL_MONTH
 from garant.client.status.evidence import GET_OWN_EVIDENCE, wait_for_evidence
 from garant.errors import Conflict, OperatorError, Unavailable
 from garant.events import ClockAdvanced
 from services.status.evidence import builder
+from services.status.evidence.key_records import read_keys
 from services.status.evidence.signer import Signer, list_public_keys
 from services.status.tables import signing_keys
-from shared.database import read_transaction
-from shared.security.signatures import public_pem, read_public_keys, verify
+from shared.database import read_transaction, write_transaction
+from shared.kafka.blocking_reader import read_topic
+from shared.security.signatures import key_id, public_pem, read_public_keys, verify
 from shared.security.tokens import PORTAL_TOKEN
+from shared.settings import KafkaSettings
+from shared.topics import PROBE_TARGETS
 from tests.commands.helper import garant, refusal
 from tests.console.portal_services import CLAIMABLE, publish_story, write_story
 from tests.figures.replicas import replica_of
@@ -63,6 +68,34 @@ def test_a_key_from_a_file_leaves_no_private_key_in_the_database(engine, tmp_pat
     file.write_text(public_pem(own.public_key()))
     with pytest.raises(OperatorError, match="openssl genpkey"):
         Signer(engine, clock(), file)
+
+
+def test_a_replaced_key_stays_retired_after_a_restore_and_its_successor_stays_published(engine, topics):
+    first = Signer(engine, clock()).current_key()  # as a release that kept no copy on Kafka did
+    dump = [row._asdict() for row in rows(engine, signing_keys)]
+    signer = Signer(engine, clock(), kafka=topics)
+    signer.sign(b"{}\n")
+    assert list(read_keys(topics)) == [key_id(first.public_key())]
+    second = signer.current_key(replace=True)
+    with write_transaction(engine) as connection:
+        connection.execute(signing_keys.delete())
+        connection.execute(signing_keys.insert(), dump)
+
+    signed = signer.sign(b"{}\n")
+
+    third, *retired = published(engine)
+    assert verify(signed, [third])
+    assert set(map(key_id, retired)) == {key_id(first.public_key()), key_id(second.public_key())}
+    assert [row.key for row in rows(engine, signing_keys) if row.private_key] == [key_id(third)]
+    assert [one.key for one in read_keys(topics).values() if one.retired_at is None] == [key_id(third)]
+    records = list(read_topic(topics, PROBE_TARGETS))
+    assert not any(one.value for one in records), "agents of earlier releases would report an unknown event"
+    assert first.private_bytes_raw().hex() not in str(records)
+
+
+def test_a_key_signs_nothing_before_kafka_has_it(engine):
+    with pytest.raises(Unavailable, match="compared with Kafka"):
+        Signer(engine, clock(), kafka=KafkaSettings(bootstrap=f"127.0.0.1:{free_port()}")).sign(b"{}\n")
 
 
 def test_a_file_is_reused_until_the_journal_grows(monkeypatch):
@@ -158,8 +191,13 @@ def test_the_keys_on_the_page_check_a_file_after_a_replacement_and_a_lost_databa
     for path in page.home.glob("status.db*"):
         path.unlink()
     page.start()
-    keys_on_page(1)
-    garant("evidence", "keys", "restore", str(saved))
+    eventually(lambda: "garant archive align status" in page.problems())
+    assert page.get("/keys.pem").content == saved.read_bytes()
+    monkeypatch.setenv("GARANT_HOME", str(page.home))
+    garant("archive", "align", "status")
     assert verify(file.read_bytes(), keys_on_page(3))
+    saved.write_text(saved.read_text() + public_pem(Ed25519PrivateKey.generate().public_key()))
+    garant("evidence", "keys", "restore", str(saved))
+    assert len(keys_on_page(4)) == len(read_keys(topics))
     listed = json.loads(garant("evidence", "keys", "list", "--json"))
-    assert [one["retired_at"] is None for one in listed] == [True, False, False]
+    assert [one["retired_at"] is None for one in listed] == [True, False, False, False]

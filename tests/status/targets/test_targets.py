@@ -75,6 +75,7 @@ def on_topic(kafka: KafkaSettings) -> list[TargetConfigured | None]:
     return [
         decode_as(TargetConfigured, one.value) if one.value else None
         for one in read_topic(kafka, PROBE_TARGETS)
+        if not one.key.startswith(b"signing-key/")
     ]
 
 
