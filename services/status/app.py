@@ -161,8 +161,8 @@ async def _run(
     monitors = MonitorWatch(engine, projection, results, clock)
 
     def has_page() -> bool:
-        """A page without staff's texts must not replace the public processes' copies while we wait."""
-        return writer.has_page and (written.known or not gate.problem)
+        """A page that was written while the database was empty must not replace the public copies."""
+        return writer.has_page and (writer.has_texts or not gate.condition)
 
     feed: PageFeed = PageFeed(folder, has_page)
     writer = PageWriter(

@@ -3,6 +3,7 @@ platform check` and the alerts."""
 
 from __future__ import annotations
 
+import re
 import socket
 from collections.abc import Iterable
 from concurrent.futures import ThreadPoolExecutor
@@ -47,7 +48,12 @@ def collect_conditions(
 def list_empty_databases() -> list[str]:
     """Asks the services, and returns the explanation of each that waits because its database is empty."""
     found = collect_conditions((one.name, one.url) for one in (BILLING, STATUS, SUPPORT))
-    return [case.detail for one in found if one.name == DATABASE_EMPTY for case in one.cases]
+    texts = [
+        (f"{one.sentence['en']}. {one.advice['en']}", one.cases)
+        for one in found
+        if one.name == DATABASE_EMPTY
+    ]
+    return [re.sub("{subject}|SERVICE", case.subject, text) for text, cases in texts for case in cases]
 
 
 def drop_pending(conditions: Iterable[ActiveCondition]) -> list[ActiveCondition]:

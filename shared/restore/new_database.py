@@ -73,13 +73,14 @@ def had_database(kafka: KafkaSettings, service: str) -> bool:
 
 class NewDatabaseGate:
     """Opens a service's database, and refuses requests while the service has to wait. `problem` then says
-    why. Requests are held back while `decided` is not set. The database's lock is put on `locks`."""
+    why, and `condition` names the last such problem. Requests are held back while `decided` is not set. The
+    database's lock is put on `locks`."""
 
     def __init__(
         self, kafka: KafkaSettings, engine: Engine, config: DatabaseConfig, locks: ExitStack
     ) -> None:
         self._kafka, self._engine, self._config, self._locks = kafka, engine, config, locks
-        self.problem, self._condition, self.decided = "", "", asyncio.Event()
+        self.problem, self.condition, self.decided = "", "", asyncio.Event()
 
     async def open(self, wait_s: float = 0, *, creates_topics: bool = False) -> None:
         """Locks and migrates the database, and returns once the service may use it. Raises the errors of
@@ -133,16 +134,15 @@ class NewDatabaseGate:
         if path == "/live":
             return JSONResponse({"ok": True, "wrong": []})
         if path == "/ready":
-            return JSONResponse({"ok": False, "wrong": [self.problem], "condition": self._condition}, 503)
+            return JSONResponse({"ok": False, "wrong": [self.problem], "condition": self.condition}, 503)
         if path == "/conditions":
-            name = self._config.name
-            case = ConditionCase(subject=name, detail=self.problem, services=[name])
-            found = group_findings(read_declarations(), [(self._condition, case)])
+            case = ConditionCase(subject=self._config.name, services=[self._config.name])
+            found = group_findings(read_declarations(), [(self.condition, case)])
             return JSONResponse([one.model_dump(mode="json") for one in found])
         return JSONResponse({"detail": self.problem}, 503, {"Retry-After": "5"})
 
     def _refuse(self, condition: str, text: str) -> None:
-        self._condition = condition
+        self.condition = condition
         self.problem = link_docs(text.format(name=self._config.name, setting=self._config.setting))
         self.decided.set()
 

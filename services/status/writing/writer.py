@@ -99,6 +99,11 @@ class PageWriter:
         """Whether the folder has a page that was made from all events, by this process or an earlier one."""
         return "events" in self._sources and (self._folder / "index.html").exists()
 
+    @property
+    def has_texts(self) -> bool:
+        """Whether the pages in the folder were made with staff's texts."""
+        return "texts" in self._sources
+
     async def run(self, beat: Callable[[], None], changed: Callable[[], None] = lambda: None) -> None:
         """Writes the pages until the task is cancelled, and calls `changed` after each change of the folder.
         A failed write is retried, and the old pages stay in place meanwhile."""

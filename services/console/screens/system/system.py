@@ -20,7 +20,7 @@ from services.console.screens.system.seller_page import choose_issuer, save_sell
 from services.console.staff.conditions import condition_tasks, read_conditions
 from services.console.staff.request import RequestContext, StaffRequest
 from services.console.staff.screen import Match, Screen
-from shared.conditions.collect import NOT_CALLING, SERVICES
+from shared.conditions.collect import DATABASE_EMPTY, NOT_CALLING, SERVICES
 from shared.user_input.words import matches
 
 SCREEN = Screen("system", position=12, shortcut="y", parent="settings", tabs=("seller", "emails", "mailbox"))
@@ -101,7 +101,9 @@ def show(request: StaffRequest) -> Response:
 
 def _service(name: str, conditions: Sequence[ActiveCondition], metrics: Sequence[Metric]) -> ServiceRow:
     own = {one.name for one in conditions if any(case.subject == name for case in one.cases)}
-    state = "away" if "unreachable" in own else "not-ready" if "not_ready" in own else "ready"
+    state = (
+        "away" if "unreachable" in own else "not-ready" if own & {"not_ready", DATABASE_EMPTY} else "ready"
+    )
     disk_used = max((one.value for one in metrics if one.name == _DISK_USED), default=None)
     return ServiceRow(name, state, _sum(metrics, _TO_READ), _sum(metrics, _TO_PUBLISH), disk_used)
 
