@@ -17,10 +17,12 @@ from cli.archive.storage import Storage
 from cli.archive.write_archive import BeyondRepair, write_archive
 from cli.format1.locations import readable_archive
 from cli.local.find_broker import connect_kafka
+from cli.local.run_state import KNOWN_DATABASES
 from cli.terminal.options import json_option
 from cli.terminal.output import print_rows
 from garant.client import SUPPORT
 from garant.client.support.backups import CONFIRM_REVIEW, GET_BACKUPS
+from garant.home import home_folder
 from shared.conditions.collect import list_empty_databases
 
 archive = click.Group(
@@ -148,6 +150,7 @@ def align(service: Service, last_invoice: str | None) -> None:
     if last_invoice is not None and service != "billing":
         raise click.UsageError("--last-invoice is for billing only")
     click.echo(align_database(connect_kafka(), service, last_invoice))
+    (home_folder() / KNOWN_DATABASES / service).unlink(missing_ok=True)  # so that `garant backup` accepts it
     if service == "support":
         _report("Sessions have ended, and staff get no emailed links: see Today, or `garant archive review`.")
 

@@ -26,7 +26,6 @@ from cli.backup.pace import read_pace, record_pace
 from cli.backup.restore import restore_installation, restore_one_database
 from cli.backup.settings import BackupSettings, find_local_folder
 from cli.backup.target import (
-    KNOWN_DATABASES,
     SpaceShort,
     check_databases,
     check_space,
@@ -38,7 +37,7 @@ from cli.backup.target import (
     open_target,
 )
 from cli.local.find_broker import connect_kafka, report_waiting
-from cli.local.run_state import read_run
+from cli.local.run_state import KNOWN_DATABASES, read_run
 from garant.client import SUPPORT
 from garant.client.endpoint import Endpoint
 from garant.client.support.backups import REPORT_BACKUP, REPORT_BACKUP_FAILURE

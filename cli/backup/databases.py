@@ -20,6 +20,7 @@ from services.support.tables import SUPPORT_DATABASE
 from shared import database
 from shared.database import DatabaseConfig, DatabaseUnusable
 from shared.database.schema import apply_migrations
+from shared.restore.new_database import is_new_database
 
 _CANCEL = "data = NULL, state = 'cancelled', next_attempt_at = NULL, reason = 'its link has expired'"
 _SECRET_ROWS = (
@@ -66,8 +67,14 @@ def read_signing_keys(file: str | Path) -> set[str]:
 
 def read_identity(url: str, config: DatabaseConfig) -> str:
     """Returns a fingerprint by which a backup notices that the database was replaced with a new one. The
-    fingerprint is a digest of the database's random key, or "" without a key. Copies have the same one."""
+    fingerprint is a digest of the database's random key, or "" without a key. Copies have the same one.
+    Raises DatabaseUnusable for an empty database that its service has not taken into use."""
     with _connect(url, config) as connection:
+        if is_new_database(connection):
+            raise DatabaseUnusable(
+                f"The {config.name} database is empty, so its dump would only displace a good one. See "
+                "docs/operations/recover.md#a-database-is-empty."
+            )
         has_key = sa.inspect(connection).has_table("hash_keys")  # not before the upgrade from 0.5.0
         key = connection.scalar(sa.text("SELECT secret FROM hash_keys")) if has_key else None
     return sha256(key.encode()).hexdigest() if key else ""
@@ -90,6 +97,18 @@ def is_empty(url: str, config: DatabaseConfig) -> bool:
         return True
     with _connect(url, config) as connection:
         return not sa.inspect(connection).get_table_names()
+
+
+def delete_unused_file(url: str, config: DatabaseConfig) -> None:
+    """Deletes what a lost SQLite database has left behind, and the empty file of a service that waits."""
+    if not (file := database.file_of(database.parsed_url(url, config))):
+        return
+    if not is_empty(url, config):
+        with _connect(url, config) as connection:
+            if not is_new_database(connection):
+                return
+    for ending in ("-wal", "-shm", ""):
+        Path(f"{file}{ending}").unlink(missing_ok=True)
 
 
 def copy_database(source: str | Path, target: str | Path, config: DatabaseConfig) -> None:

@@ -74,7 +74,8 @@ def restore_one_database(home: Path, folder: Path, dump: Dump, service: str) -> 
         (config, url) for config, url in databases.find_urls(home).items() if config.name == service
     )
     with lock_home(home):
-        if any(home.glob(f"{service}.db*")) or not databases.is_empty(url, config):
+        databases.delete_unused_file(url, config)
+        if not databases.is_empty(url, config):
             raise NotEmpty(
                 f"The {service} database still exists. Move {home / service}.db* away or, on PostgreSQL, "
                 f"set {config.setting} to an empty database."

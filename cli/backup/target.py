@@ -16,6 +16,7 @@ from cli.archive.manifest import MANIFEST, find_manifest
 from cli.archive.storage import ArchiveDamaged, Storage
 from cli.backup.dumps import list_dumps
 from cli.backup.settings import find_local_folder
+from cli.local.run_state import KNOWN_DATABASES
 from cli.local.settings import ImageSettings
 from garant.client import SUPPORT
 from garant.client.support.backups import GET_BACKUPS
@@ -24,8 +25,6 @@ from shared.security.private_files import make_private_folder, write_atomically
 
 _FSTAB, _MOUNTED = Path("/etc/fstab"), Path("/proc/self/mounts")
 LAST_DUMPS = ".last-dumps"
-KNOWN_DATABASES = ".known-databases"
-"""The folder in GARANT_HOME with the identity of each database that was backed up."""
 _ON_OWN_DISK = ".backups-on-own-disk"
 """The file that names the folder to which the hourly backups go, while that folder is on this machine."""
 _RESERVE_BYTES = 2**30
@@ -126,8 +125,8 @@ def check_target(storage: Storage, home: Path, *, is_default: bool, new_archive:
 
 
 def check_databases(home: Path, identities: Mapping[str, str], *, new_archive: bool) -> None:
-    """Raises OperatorError if a database was replaced since the last backup, unless `new_archive` is set. A
-    service that lost its file starts with an empty database, whose dumps would displace the good ones."""
+    """Raises OperatorError if a database was replaced since the last backup, unless `new_archive` is set.
+    Another database's dumps would displace the good ones."""
     for name, identity in identities.items():
         file = home / KNOWN_DATABASES / name
         if file.exists() and file.read_text() not in ("", identity) and not new_archive:

@@ -14,6 +14,8 @@ from garant.errors import OperatorError
 from shared.security.private_files import make_private_folder
 
 UNFINISHED_RESTORE = "restore-unfinished"
+KNOWN_DATABASES = ".known-databases"
+"""The folder in GARANT_HOME with the identity of each database that was backed up."""
 
 
 class AlreadyRuns(OperatorError):

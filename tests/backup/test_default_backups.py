@@ -13,12 +13,20 @@ import pytest
 
 from cli.archive.storage import Storage
 from cli.backup import dumps
+from services.status.settings import DATABASE
+from shared.database import migrate, open_engine
 from shared.runtime.settings_file import update_settings_file
 from tests.archive.conftest import s3  # noqa: F401
 from tests.garant_up import STAFF, empty_environment, garant_in, running
 from tests.waiting import eventually
 
 pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("clean_environment", "s3", "kafka")]
+
+
+def leave_empty_database(home: Path) -> None:
+    """Does what the status service does when it starts without its database."""
+    migrate(engine := open_engine(f"sqlite:///{home}/status.db", DATABASE), DATABASE, marks_new=True)
+    engine.dispose()
 
 
 def test_backups_begin_beside_the_data_and_move_to_a_bucket_without_a_flag(tmp_path: Path) -> None:
@@ -40,8 +48,8 @@ def test_backups_begin_beside_the_data_and_move_to_a_bucket_without_a_flag(tmp_p
         garant("backup")
         keys = garant("evidence", "keys", "list")
 
-    for file in home.glob("status.db*"):
-        file.unlink()
+    (home / "status.db").unlink()
+    leave_empty_database(home)
     assert "not restored" not in garant_in(environment)("restore", "--only", "status")
     with closing(sqlite3.connect(home / "status.db")) as db:
         assert db.execute("SELECT count(private_key) FROM signing_keys").fetchall() == [(1,)]

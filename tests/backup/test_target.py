@@ -29,7 +29,8 @@ from cli.backup import command, databases, dumps, home_files, target
 from cli.local.ports import free_port
 from cli.main import app
 from cli.platform import check, check_backups
-from shared.database import open_engine, write_transaction
+from services.status.settings import DATABASE
+from shared.database import migrate, open_engine, write_transaction
 from shared.database.schema import apply_migrations
 from shared.settings import KafkaSettings
 from shared.topics import PROBE_RESULTS
@@ -134,6 +135,21 @@ def test_an_empty_database_in_place_of_a_lost_one_is_not_backed_up_unless_that_i
     engine.dispose()
     assert "garant restore --only billing" in backup()
     assert not backup("--new-archive")
+    assert not backup()
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("installation")
+def test_the_database_of_a_waiting_service_is_backed_up_only_once_somebody_goes_on_with_it(
+    backup: Backup, home: Path
+) -> None:
+    assert not backup()
+    for file in home.glob("status.db*"):
+        file.unlink()
+    migrate(engine := open_engine(f"sqlite:///{home}/status.db", DATABASE), DATABASE, marks_new=True)
+    engine.dispose()
+    assert "The status database is empty" in backup("--new-archive")
+    assert CliRunner().invoke(app, ["archive", "align", "status"]).exit_code == 0
     assert not backup()
 
 
