@@ -1,4 +1,4 @@
-"""`garant staff`: the people who sign in to the console by a link."""
+"""`garant staff`: the people who sign in to the console by a passkey or a link."""
 
 from __future__ import annotations
 
@@ -40,14 +40,14 @@ def invite(address: str, roles: tuple[str, ...], name: str) -> None:
 @app.command()
 @_person_argument
 def link(person: str) -> None:
-    """Print a sign-in link. This needs no email."""
+    """Print a link that opens a full session, in which the person can create a passkey."""
     _print_link(_find(person).person)
 
 
 @app.command()
 @_person_argument
 def remove(person: str) -> None:
-    """Remove somebody, even the last admin, and end their sessions."""
+    """Remove somebody, even the last admin, with their passkeys and sessions."""
     member = _find(person)
     SUPPORT.call(staff.REMOVE_STAFF_MEMBER, member.person, body={"force": True})
     click.echo(
@@ -66,7 +66,10 @@ def _find(person: str) -> staff.StaffMember:
 
 def _print_link(person: str) -> None:
     url = SUPPORT.call(staff.MAKE_STAFF_LINK, person).url
-    hint = "This link works once, for one hour, in any browser. Keep it secret."
+    hint = (
+        "This link works once, for one hour, in any browser, and offers to create a passkey. "
+        "It replaces the last one. Keep it secret, and do not email it."
+    )
     if _lacks_email_sign_in(page := url.rpartition("/link#")[0]):
         url = page
         hint = (

@@ -90,9 +90,10 @@ def _diagnose_links(console: ConsoleSettings, services: Sequence[ServiceInputs])
     if support and console.public_url and support.console_url != console.public_url:
         return [Diagnosis("error", f"links need GARANT_SUPPORT_CONSOLE_URL={console.public_url}.")]
     if not console.secure:
-        return [Diagnosis("warning", "sessions are not encrypted: set GARANT_CONSOLE_PUBLIC_URL to https.")]
+        advice = "sessions are not encrypted, and passkeys need https: set GARANT_CONSOLE_PUBLIC_URL to it."
+        return [Diagnosis("warning", advice)]
     if support and not support.smtp_host:
-        return [Diagnosis("warning", "only `garant staff link` works: set GARANT_SUPPORT_SMTP_HOST.")]
+        return [Diagnosis("warning", "no link can be emailed: set GARANT_SUPPORT_SMTP_HOST.")]
     return [Diagnosis("ok", "it is on; `garant staff invite` adds the first person")]
 
 

@@ -267,7 +267,7 @@ console:
   replicas: 1
   # -- Where staff find the console, and where emails to them lead: `https://garant.intranet.example.ch`. It has no public address unless httpRoute.console names one.
   publicUrl: ""
-  # -- Staff sign in by an emailed link, instead of at an identity provider.
+  # -- Staff sign in with passkeys and links, instead of at an identity provider.
   emailSignIn: false
   oidc:
     # -- The identity provider (OpenID Connect) at which staff sign in. Without one or console.emailSignIn a production has no console, and in a

@@ -48,7 +48,7 @@ class ConsoleSettings(Settings):
     """The time zone in which times are shown. By default it is the terms' zone: see `ConsoleZone`."""
     session_key: SecretStr = SecretStr("")
     email_sign_in: bool = False
-    """Whether invited staff sign in with an emailed link. If so, there is no other way to sign in."""
+    """Whether invited staff sign in with passkeys and links. If so, there is no other way to sign in."""
     oidc_issuer: str = ""
     """The identity provider, such as https://login.example.com/realms/staff."""
     oidc_client_id: str = ""

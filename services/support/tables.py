@@ -719,7 +719,7 @@ staff_links = Table(
     info=PRIMARY,
 )
 """The sign-in links for the console, like `sign_in_links` for the portal. A link without a `browser_digest`
-works in any browser."""
+was not emailed: it works in any browser, and starts a full session."""
 
 staff_sessions = Table(
     "staff_sessions",
@@ -728,10 +728,27 @@ staff_sessions = Table(
     Column("person", String(200), nullable=False),
     Column("created_at", BigInteger, nullable=False),
     Column("ends_at", BigInteger),
+    Column("is_full", Boolean, nullable=False, server_default=false()),
     info=PRIMARY,
 )
 """The console's sessions, like `portal_sessions` for the portal. The portal's routes read neither this table
-nor `staff_links`. `ends_at` is set only if the person chose to stay signed in."""
+nor `staff_links`. `ends_at` is set only if the person chose to stay signed in. A session `is_full` if it
+began with a passkey or with a link that was not emailed."""
+
+staff_passkeys = Table(
+    "staff_passkeys",
+    metadata,
+    Column("passkey", String(64), primary_key=True),
+    Column("person", String(200), nullable=False),
+    Column("name", String(100), nullable=False),
+    Column("host", String(300), nullable=False),
+    Column("credential", LargeBinary, nullable=False),
+    Column("created_at", BigInteger, nullable=False),
+    Column("used_at", BigInteger, nullable=False),
+    info=PRIMARY,
+)
+"""The passkeys of staff, each for one `host` name. `credential` holds the credential's id and public key, and
+`passkey` is the SHA-256 of that id. `used_at` is the time of the last challenge that the passkey answered."""
 
 staff_signatures = Table(
     "staff_signatures",

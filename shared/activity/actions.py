@@ -142,6 +142,8 @@ _CAUSES = {
     "person.roles": ["POST /staff/{}/roles"],
     "person.removed": ["POST /staff/{}/remove"],
     "person.link": ["POST /staff/{}/link"],
+    "person.passkey_added": ["POST /staff/{}/passkeys"],
+    "person.passkey_removed": ["POST /staff/{}/remove-passkeys"],
     "person.signature": ["PUT /signatures/{}"],
     "person.erased": ["DELETE /staff/{}"],
     "step.skipped": ["PUT /setup/skipped/{}"],

@@ -33,7 +33,7 @@ from tests.support.helper import add_subscription
 
 CHANGE_NOTHING = ("/check", "/preview", "/warnings", "/trials", "/viewers", "/alerts/test", "/search")
 OWN_PREFERENCES = ("/ticket-emails",)
-SIGN_IN = ("/sessions", "/sign-in-links")
+SIGN_IN = ("/sessions", "/sign-in-links", "/passkey-options")
 BETWEEN_SERVICES = {
     *("POST /notifications", "POST /staff-alerts", "POST /alerts", "POST /invoice-emails"),
     *("POST /statement-emails", "POST /statement-corrections", "POST /credit-emails", "PUT /staff/{}"),

@@ -182,11 +182,12 @@ def test_the_portal_and_the_outbox_give_no_staff_access(visit, engine, support, 
 
 def test_only_admins_manage_people_and_changes_hold_at_once(visit, engine):
     eve = visit(staff(f"invite {EVE} --role admin"))
-    assert change(eve, address="Max Roth <MAX@acme.example>", support="on").status_code == 303
+    page = change(eve, address="Max Roth <MAX@acme.example>", support="on")
     [invitation] = emails(engine)
     assert (PUBLIC in invitation, LINK_SECRET.search(invitation)) == (True, None)
+    assert "Everything else needs a passkey" in " ".join(invitation.split())
     assert "already has access" in change(eve, address=EVE, support="on").text
-    colleague, spare = visit(staff(f"link {MAX}")), staff(f"link {EVE}")
+    colleague, spare = visit(LINK_SECRET.search(page.text)[0]), staff(f"link {EVE}")
     assert change(colleague, person=id_of(MAX), admin="on").status_code == 403
     for field in ("remove", "billing"):
         assert "last admin" in change(eve, person=id_of(EVE), **{field: "on"}).text
@@ -253,15 +254,20 @@ def test_an_admin_signs_in_and_invites_in_a_browser(browser, start_console, engi
         page = context.new_page()
         page.goto(f"{address}/people")
         page.get_by_label("Email address").fill(EVE)
-        page.get_by_role("button").click()
+        page.get_by_role("button", name="Email me a link").click()
         page.goto(read_link(engine, EVE).replace(PUBLIC, address))
         page.get_by_role("button").click()
+        page.get_by_role("link", name="Use a passkey").click()
+        page.goto(staff(f"link {EVE}").replace(PUBLIC, address))
+        page.get_by_role("button").click()
+        page.get_by_role("link", name="Not now").click()
         follow_main_action(page, "Invite a colleague")
         form = page.locator("#invite")
         expect(form.get_by_label("Email address")).to_be_focused()
         form.get_by_label("Email address").fill(MAX)
         form.get_by_label("Billing").check()
         form.get_by_role("button").click()
+        page.get_by_role("link", name="Done").click()
         expect(page.get_by_role("heading", name=MAX)).to_be_visible()
         page.get_by_text("Change roles").first.click()
         assert find_accessibility_problems(page) == []

@@ -84,7 +84,8 @@ ROUTINE = """
 /tickets/{ticket}/work
 /tickets/{ticket}/work/{entry}
 """
-"""The screens' forms that a session may send after 12 hours. Whoever finds a lost phone can send them too."""
+"""The screens' forms that a restricted session may send. Whoever finds a lost phone or reads the Sent folder
+can send them too."""
 
 
 @pytest.fixture
@@ -208,9 +209,15 @@ def test_a_sign_in_deletes_only_the_sessions_that_have_ended(app, eve, engine, c
     assert sessions() == {(14 * DAY, None)}
 
 
-def test_after_twelve_hours_only_the_routine_forms_are_accepted(app, eve, clock):
-    browser = sign_in(open_browser(app), eve)
-    clock.now += 12 * HOUR
+@pytest.mark.parametrize("reason", ["twelve hours", "an emailed link"])
+def test_a_restricted_session_can_send_only_the_routine_forms(reason, app, eve, engine, clock):
+    if reason == "twelve hours":
+        browser = sign_in(open_browser(app), eve)
+        clock.now += 12 * HOUR
+    else:
+        browser = open_browser(app)
+        browser.post("/sign-in", data={"address": EVE})
+        browser.post("/sign-in/link", data={"link": read_link(engine, EVE)})
     paths = [
         one.path_format for one in iter_route_contexts(app.routes) if {*(one.methods or ())} - {"GET", "HEAD"}
     ]
@@ -223,7 +230,10 @@ def test_after_twelve_hours_only_the_routine_forms_are_accepted(app, eve, clock)
     }
     assert sorted(path for path, status in answers.items() if status != 401) == ROUTINE.split()
     assert set(answers.values()) == {401, 403}
-    assert {*paths} - {*answers} == {"/language", "/sign-in", "/sign-in/link", "/sign-out"}
+    assert {*paths} - {*answers} == {
+        *("/language", "/sign-in", "/sign-in/link", "/sign-out"),
+        *("/sign-in/passkey", "/sign-in/passkey/options"),
+    }
 
 
 def test_after_twelve_hours_the_forms_of_tickets_add_no_contact_and_send_no_invoice(app, eve, clock):
@@ -248,7 +258,7 @@ def test_pages_warn_of_the_new_sign_in_only_where_a_form_needs_it(app, eve, stat
         )
         pages = {path: browser.get(path) for path in paths}
         assert {page.status_code for page in pages.values()} == {200}
-        return [path for path, page in pages.items() if "Sign in again before you change" in page.text]
+        return [path for path, page in pages.items() if "You need a passkey to change" in page.text]
 
     browser = sign_in(open_browser(app), eve)
     clock.now += 12 * HOUR - 1
@@ -265,7 +275,7 @@ def test_pages_warn_of_the_new_sign_in_only_where_a_form_needs_it(app, eve, stat
     ],
 )
 def test_a_refused_form_leads_through_a_new_sign_in_back_to_its_page(
-    app, eve, engine, clock, headers, status_code, leading_header
+    app, eve, clock, headers, status_code, leading_header
 ):
     browser = sign_in(open_browser(app), eve)
     clock.now += 12 * HOUR - 1
@@ -275,12 +285,12 @@ def test_a_refused_form_leads_through_a_new_sign_in_back_to_its_page(
     assert addresses() == {EVE, "ida@acme.example"}
     address = "/sign-in?after=%2Fpeople%3Fpage%3D2"
     assert (refusal.status_code, refusal.headers[leading_header]) == (status_code, address)
-    assert "You signed in more than 12 hours ago." in browser.get(address).text
-    browser.post("/sign-in", data={"address": EVE, "after": "/people?page=2"})
+    assert "ask an admin for a sign-in link" in browser.get(address).text
     assert browser.post("/sign-in/link", data={"link": "unknown"}).status_code == 410
     assert is_signed_in(copy)
-    answer = browser.post("/sign-in/link", data={"link": read_link(engine, EVE)})
-    assert (answer.headers["location"], is_signed_in(copy)) == ("/people?page=2", False)
+    answer = browser.post("/sign-in/link", data={"link": SUPPORT.call(staff.MAKE_STAFF_LINK, eve).url})
+    assert 'href="/people?page=2">Not now' in browser.get(answer.headers["location"]).text
+    assert not is_signed_in(copy)
     invite(browser, "max@acme.example")
     assert addresses() == {EVE, "ida@acme.example", "max@acme.example"}
 
@@ -354,6 +364,8 @@ def test_three_days_after_the_sign_in_a_phone_goes_from_the_alert_to_the_inciden
             assert find_accessibility_problems(page) == []
             box.check()
             page.get_by_role("button").click()
+            expect(page.get_by_role("alert")).to_contain_text("ne fonctionnent pas ici")  # at an IP address
+            page.get_by_role("link", name="Plus tard").click()
             page.wait_for_url("**/today")
             # A restart keeps only the cookies that have a date.
             kept = [one for one in context.cookies() if one["expires"] * 1000 > wall_clock() + 13 * DAY]
@@ -369,9 +381,9 @@ def test_three_days_after_the_sign_in_a_phone_goes_from_the_alert_to_the_inciden
             [incident] = STATUS.call(LIST_INCIDENTS)
             assert (incident.components, incident.updates[0].author) == (["api"], eve)
             page.goto(f"{address}/people")
-            expect(page.get_by_role("link", name="Se reconnecter")).to_be_in_viewport()
+            expect(page.get_by_role("link", name="Utiliser une clé d’accès")).to_be_in_viewport()
             assert find_accessibility_problems(page) == []
             page.locator("#invite").get_by_role("button").click()
-            expect(page.get_by_role("alert")).to_contain_text("Votre connexion date de plus de 12 heures.")
+            expect(page.get_by_role("alert")).to_contain_text("vous n’en avez pas encore")
             page.get_by_role("link", name="Plus tard").click()
             expect(page).to_have_url(f"{address}/people")

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from types import NoneType
-from typing import Annotated
+from typing import Annotated, Any
 
 from garant.choices import Language
 from garant.client.answer import Answer, ConfigDict, StringConstraints
 from garant.client.endpoint import Endpoint
+from garant.client.fields import Time
 from garant.client.support.fields import Line
 
 
@@ -22,6 +23,34 @@ class StaffMember(Answer):
     removed."""
     invited: bool = False
     """Whether the person was invited, and may therefore sign in to the console with a sign-in link."""
+
+
+class SignedInStaff(StaffMember):
+    """The person who owns a session."""
+
+    is_full: bool = False
+    """Whether the session began with a passkey or an unemailed link, and not with an emailed link."""
+
+
+class Passkey(Answer):
+    """A passkey with which a staff member signs in to the console."""
+
+    passkey: str
+    person: str
+    name: str
+    host: str
+    is_usable: bool
+    """Whether `host`, the only host name at which the passkey works, is still the console's."""
+    created_at: Time
+    used_at: Time
+
+
+class PasskeyOptions(Answer):
+    """The WebAuthn options for a browser, and their challenge. The caller must keep the challenge where the
+    browser cannot change it, and send it back with the browser's response."""
+
+    challenge: str
+    options: dict[str, Any]
 
 
 class TicketEmails(Answer):
@@ -39,7 +68,7 @@ class StaffLink(Answer):
 
 class StaffSession(Answer):
     secret: str
-    member: StaffMember
+    member: SignedInStaff
     lasts_ms: int | None = None
     """The length of the session if the person chose to stay signed in. None means the usual 12 hours."""
 
@@ -70,8 +99,14 @@ REMOVE_STAFF_MEMBER = Endpoint("POST", "/staff/{person}/remove", NoneType)
 MAKE_STAFF_LINK = Endpoint("POST", "/staff/{person}/link", StaffLink)
 REQUEST_STAFF_LINK = Endpoint("POST", "/staff/sign-in-links", NoneType)
 START_STAFF_SESSION = Endpoint("POST", "/staff/sessions", StaffSession)
-CHECK_STAFF_SESSION = Endpoint("POST", "/staff/sessions/check", StaffMember)
+CHECK_STAFF_SESSION = Endpoint("POST", "/staff/sessions/check", SignedInStaff)
 END_STAFF_SESSION = Endpoint("POST", "/staff/sessions/end", NoneType)
+BEGIN_PASSKEY_SIGN_IN = Endpoint("POST", "/staff/sessions/options", PasskeyOptions)
+START_PASSKEY_SESSION = Endpoint("POST", "/staff/sessions/passkey", StaffSession)
+LIST_PASSKEYS = Endpoint("GET", "/staff/passkeys", list[Passkey])
+BEGIN_PASSKEY_REGISTRATION = Endpoint("POST", "/staff/{person}/passkey-options", PasskeyOptions)
+ADD_PASSKEY = Endpoint("POST", "/staff/{person}/passkeys", NoneType)
+REMOVE_PASSKEYS = Endpoint("POST", "/staff/{person}/remove-passkeys", NoneType)
 LIST_TICKET_EMAILS = Endpoint("GET", "/ticket-emails", list[TicketEmails])
 SWITCH_TICKET_EMAILS = Endpoint("PUT", "/ticket-emails", NoneType)
 LIST_REPLY_TEMPLATES = Endpoint("GET", "/reply-templates", list[ReplyTemplate])

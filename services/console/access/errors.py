@@ -6,7 +6,7 @@ from garant.choices import Role
 
 
 class SignInNeeded(Exception):
-    """Nobody is signed in, or the sign-in is too old for the form that was sent."""
+    """Nobody is signed in, or the session is restricted and the form that was sent is not routine."""
 
 
 class RoleMissing(Exception):

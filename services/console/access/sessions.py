@@ -1,8 +1,9 @@
 """Who is signed in: a signed cookie that holds the person, and that no script can read.
 
 A session ends 12 hours after it began, an hour after its last use, and when the person signs out.
-With sign-in by email, people can choose to stay signed in. Such a lasting session survives idle hours, and
-after 12 hours it is restricted to reading and to the forms that `Screen.post` marks as routine.
+Without an identity provider, people can choose to stay signed in. Such a lasting session survives idle hours,
+and after 12 hours it is restricted to reading and to the forms that `Screen.post` marks as routine. A session
+that began with an emailed link is restricted from its start.
 """
 
 from __future__ import annotations
@@ -39,6 +40,8 @@ class Session(Struct, frozen=True):
     used_at: int
     lasts_ms: int = LONGEST_MS
     """The session's lifetime, longer if the person chose to stay signed in."""
+    is_emailed: bool = False
+    """Whether the session began with an emailed link. Support's answer replaces this on every request."""
 
     @property
     def is_lasting(self) -> bool:
@@ -46,8 +49,8 @@ class Session(Struct, frozen=True):
         return self.lasts_ms > LONGEST_MS
 
     def is_restricted(self, now: int) -> bool:
-        """Whether the sign-in is too old at `now` (ms) for anything but reading and routine forms."""
-        return self.is_lasting and now >= self.started_at + LONGEST_MS
+        """Whether the session allows only reading and routine forms at `now` (ms)."""
+        return self.is_emailed or (self.is_lasting and now >= self.started_at + LONGEST_MS)
 
 
 def cookie_arguments(name: str, value: str, lasts_ms: int, secure: bool) -> dict[str, Any]:

@@ -1,37 +1,36 @@
-"""Staff sign-in by an emailed link, as in the portal. The session's id is a secret that support checks on
-every request, to learn whether the person still has access and with which roles."""
+"""Staff sign-in by a passkey, or by a link as in the portal. The session's id is a secret that support checks
+on every request, to learn whether the person still has access, with which roles, and how they signed in."""
 
 from __future__ import annotations
 
 import asyncio
-import re
 import secrets
 from collections.abc import AsyncGenerator
 from contextlib import aclosing, suppress
 from typing import Annotated, Any
+from urllib.parse import urlencode
 
 import structlog
 from fastapi import APIRouter, Depends, Request
-from fastapi.responses import RedirectResponse, Response
+from fastapi.responses import JSONResponse, RedirectResponse, Response
 from msgspec import structs
 
 from garant.choices import Role
 from garant.client import SUPPORT, RequestRefused
 from garant.client.support import staff
 from garant.client.support.backups import GET_BACKUPS
-from garant.time import DAY
+from garant.time import DAY, HOUR
 from services.console.access.browser_security import local_path
 from services.console.access.sessions import LONGEST_MS, Session
 from services.console.pages.renderer import read_locale
 from services.console.people import Person
-from services.console.staff.request import RequestContext
+from services.console.staff.request import LINK_SECRET, RequestContext
 from shared.web.refusals import ignore_refusal
 
 log = structlog.get_logger()
 
 ROUTES = APIRouter()
 _SUPPORT = SUPPORT._replace(timeout_s=10)
-_LINK_SECRET = re.compile(r"signin[0-9a-f]{40}")
 
 
 def _as_person(member: staff.StaffMember) -> Person:
@@ -42,7 +41,7 @@ async def _refresh(session: Session) -> Session | None:
     body = {"secret": session.id}
     with ignore_refusal(404):
         found = await asyncio.to_thread(lambda: _SUPPORT.call(staff.CHECK_STAFF_SESSION, body=body))
-        return structs.replace(session, person=_as_person(found))
+        return structs.replace(session, person=_as_person(found), is_emailed=not found.is_full)
     return None
 
 
@@ -78,25 +77,59 @@ def _read_pending(request: RequestContext) -> dict[str, Any]:
     return sessions.unseal(request.request.cookies.get(f"{sessions.cookie_name}-link", ""), "link") or {}
 
 
+def _keep_pending(request: RequestContext, response: Response, **values: object) -> None:
+    sessions = request.console.sessions
+    pending = sessions.seal(_read_pending(request) | values, "link", DAY)
+    response.set_cookie(**sessions.cookie_arguments(f"{sessions.cookie_name}-link", pending, DAY))
+
+
+def send_passkey_options(request: RequestContext, made: staff.PasskeyOptions) -> Response:
+    """Answers passkeys.js with the options, and keeps their challenge in a signed cookie. Support checks the
+    challenge's age."""
+    sessions, response = request.console.sessions, JSONResponse(made.options)
+    sealed = sessions.seal({"challenge": made.challenge}, "passkey", HOUR)
+    response.set_cookie(**sessions.cookie_arguments(f"{sessions.cookie_name}-passkey", sealed, HOUR))
+    return response
+
+
+def read_passkey_response(request: RequestContext) -> dict[str, Any]:
+    """The form's response of a passkey, with the challenge that this browser was given. Support refuses them
+    with status 422 if the challenge is missing."""
+    sessions = request.console.sessions
+    kept = sessions.unseal(request.request.cookies.get(f"{sessions.cookie_name}-passkey", ""), "passkey")
+    return {"challenge": kept and kept["challenge"], "response": request.form.values.get("response", "")}
+
+
 def _are_links_paused() -> bool:
     with suppress(RequestRefused):  # the form also opens while support is away
-        return _SUPPORT.call(GET_BACKUPS).review is not None
+        review = _SUPPORT.call(GET_BACKUPS).review
+        return review is not None and "support" in review.databases
     return False
 
 
 @ROUTES.get("/sign-in")
 def show(request: _Visitor, after: str = "/") -> Response:
-    """Shows the form that requests a sign-in link. If the person's sign-in is too old, the page says so."""
-    session = request.request.state.session
-    step = "sign_in_old" if session and session.is_restricted(request.now) else "ask"
+    """Offers the passkey and an emailed link. A restricted session is told how to get a full one."""
+    return _show(request, local_path(after[:1_000]))
+
+
+def _show(request: RequestContext, after: str, problem: str = "", status: int | None = None) -> Response:
+    session, step = request.request.state.session, "ask"
+    if session and session.is_restricted(request.now):
+        owners = {one.person for one in _SUPPORT.call(staff.LIST_PASSKEYS) if one.is_usable}
+        step = "needs_passkey" if session.person.id in owners else "needs_link"
     step = "paused" if _are_links_paused() else step
-    return request.render("people/sign_in.html", step=step, after=local_path(after))
+    values = {"step": step, "problem": problem, "after": after, "stays": session and session.is_lasting}
+    response = request.render("people/sign_in.html", status, **values)
+    if step != "ask":  # so that a link from an admin leads back to the page, too
+        _keep_pending(request, response, after=after)
+    return response
 
 
 @ROUTES.post("/sign-in")
 def request_link(request: _Visitor) -> Response:
     """Asks support to email a sign-in link. The response is the same for known and unknown addresses."""
-    sessions, after = request.console.sessions, request.form.values.get("after", "/")[:1_000]
+    after = request.form.values.get("after", "/")[:1_000]
     if (found := request.form.address("address")) is None or _are_links_paused():
         return show(request, after)
     # Reuse the browser's secret, so that asking again does not invalidate a link that is on its way.
@@ -104,8 +137,7 @@ def request_link(request: _Visitor) -> Response:
     asked = {"address": found.address, "browser": browser, "language": request.locale.language}
     _SUPPORT.call(staff.REQUEST_STAFF_LINK, body=asked)
     response = request.render("people/sign_in.html", step="sent", address=found.address, after=after)
-    pending = sessions.seal({"asked": asked, "after": after}, "link", DAY)
-    response.set_cookie(**sessions.cookie_arguments(f"{sessions.cookie_name}-link", pending, DAY))
+    _keep_pending(request, response, asked=asked, after=after)
     return response
 
 
@@ -117,8 +149,12 @@ def show_link(request: _Visitor) -> Response:
 
 @ROUTES.post("/sign-in/link")
 def use_link(request: _Visitor) -> Response:
-    sessions, pending = request.console.sessions, _read_pending(request)
-    secret, after = _LINK_SECRET.search(request.form.values.get("link", "")), pending.get("after", "/")
+    """Starts a session. After a link that was not emailed, the next page offers to create a passkey."""
+    pending = _read_pending(request)
+    secret, after = (
+        LINK_SECRET.search(request.form.values.get("link", "")),
+        local_path(pending.get("after", "/")),
+    )
     body = {"secret": secret[0] if secret else "missing", "asked": pending.get("asked")}
     body["stay_signed_in"] = "stay_signed_in" in request.form.values
     try:
@@ -126,12 +162,33 @@ def use_link(request: _Visitor) -> Response:
     except RequestRefused as refusal:
         if refusal.status not in (404, 409):
             raise
-        status, step = (410, "link_refused") if refusal.status == 404 else (409, "other_browser")
-        return request.render("people/sign_in.html", status, step=step, after=after)
-    person, response = _as_person(started.member), RedirectResponse(local_path(after), 303)
+        status, problem = (410, "link_invalid") if refusal.status == 404 else (409, "other_browser")
+        return _show(request, after, problem, status)
+    offer = f"/people/passkeys?{urlencode({'after': after})}"
+    return _admit(request, started, offer if started.member.is_full else after)
+
+
+@ROUTES.post("/sign-in/passkey/options")
+def begin_passkey_sign_in(request: _Visitor) -> Response:
+    return send_passkey_options(request, _SUPPORT.call(staff.BEGIN_PASSKEY_SIGN_IN))
+
+
+@ROUTES.post("/sign-in/passkey")
+def use_passkey(request: _Visitor) -> Response:
+    after = local_path(request.form.values.get("after", "/")[:1_000])
+    body = read_passkey_response(request) | {"stay_signed_in": "stay_signed_in" in request.form.values}
+    with ignore_refusal(404, 409, 422):
+        return _admit(request, _SUPPORT.call(staff.START_PASSKEY_SESSION, body=body), after)
+    return _show(request, after, "passkey_refused", 403)
+
+
+def _admit(request: RequestContext, started: staff.StaffSession, after: str) -> Response:
+    """Gives the browser the session that support has started, in place of any that it had."""
+    sessions, person = request.console.sessions, _as_person(started.member)
+    response = RedirectResponse(after, 303)
     log.info("console.signed-in", person=person.id, roles=person.roles)
     if replaced := request.request.state.session:  # a copy of its cookie could otherwise work for days
-        with suppress(RequestRefused):  # the link is used up, so the sign-in must succeed
+        with suppress(RequestRefused):  # the link or challenge is used up, so the sign-in must succeed
             _SUPPORT.call(staff.END_STAFF_SESSION, body={"secret": replaced.id})
     session = structs.replace(
         sessions.start(person), id=started.secret, lasts_ms=started.lasts_ms or LONGEST_MS

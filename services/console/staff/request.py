@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import copy
+import re
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from functools import cached_property, partial
@@ -49,6 +50,7 @@ log = structlog.get_logger()
 _TIMEOUT_S = 10.0
 """How long a page waits for a service. After that, an error is more useful than a longer wait."""
 NOTICE_COOKIE, LANGUAGE_COOKIE = "garant-notice", "garant-language"
+LINK_SECRET = re.compile(r"signin[0-9a-f]{40}")
 
 
 class Console:
@@ -167,7 +169,7 @@ class RequestContext(PageContext):
 
     @property
     def is_restricted(self) -> bool:
-        """Whether the sign-in is over 12 hours old, so that only forms marked `is_routine` may be sent."""
+        """Whether the session is restricted, so that only forms marked `is_routine` may be sent."""
         return self.session is not None and self.session.is_restricted(self.now)
 
     @property
@@ -279,7 +281,11 @@ async def read_context(request: Request) -> RequestContext:
         raise SignInNeeded
     form = FormData()
     if request.method == "POST":
-        form = await request.form(max_fields=1_000)
+        sent = (await request.form(max_fields=1_000)).multi_items()
+        # A restricted session could read a sign-in link in a note or a reply, and start a full one with it.
+        form = FormData(
+            [(name, LINK_SECRET.sub("[hidden]", one) if isinstance(one, str) else one) for name, one in sent]
+        )
         token = request.headers.get("garant-form") or str(form.get("form", ""))
         if not console.sessions.accepts(token, session):
             raise ForeignForm

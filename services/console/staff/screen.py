@@ -66,17 +66,18 @@ class Screen:
     ) -> Callable[[Handler], Handler]:
         """Registers a handler for a form, which only people with one of the `roles` may send.
 
-        The form also needs a sign-in within the last 12 hours, even if the user chose to stay signed in.
-        `is_routine` waives that. Set it for work on tickets and incidents, and for forms that change nothing.
+        The form also needs a full session: one that is under 12 hours old, and did not begin with an emailed
+        link. `is_routine` waives that. Set it for work on tickets and incidents that moves no money, and for
+        forms that change nothing.
         """
-        needs_recent_sign_in = not (self.is_routine if is_routine is None else is_routine)
+        needs_full_session = not (self.is_routine if is_routine is None else is_routine)
 
         def check_access(request: Request) -> None:
             if (session := request.state.session) is None:
                 raise SignInNeeded
             if not session.person.has(*roles):
                 raise RoleMissing(roles)
-            if needs_recent_sign_in and session.is_restricted(request.app.state.console.clock()):
+            if needs_full_session and session.is_restricted(request.app.state.console.clock()):
                 raise SignInNeeded
 
         return self.routes.post(path, response_model=None, dependencies=[Depends(check_access)])

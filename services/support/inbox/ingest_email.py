@@ -32,7 +32,11 @@ from services.support.inbox.reread_email import revise_decision
 from services.support.inbox.store import HandledEmail, advance_position, store_message
 from services.support.inbox.unsent_answers import report_unsent_answer
 from services.support.inbox.urgent_replies import route_urgent_reply
-from services.support.installation.sign_in.links import find_quoted_links, revoke_links
+from services.support.installation.sign_in.links import (
+    find_quoted_links,
+    revoke_links,
+    revoke_unemailed_links,
+)
 from services.support.notifications.recipients import without_removed_staff
 from services.support.settings import SupportSettings
 from services.support.subscriptions.accepted_terms import read_severity_words
@@ -133,6 +137,7 @@ def _protect_sign_in_links(
     if not (quoted := find_quoted_links(connection, email.fetched.raw, email.parsed.text, now)):
         return handled
     if handled.state in ("sent-by-us", "automatic"):
+        revoke_unemailed_links(connection, quoted)  # whoever reads the mailbox can see them there
         return replace(handled, reason=ERASED, erased=True)
     revoke_links(connection, quoted)
     return handled

@@ -69,6 +69,26 @@ class StaffLinkUse(Secret):
     stay_signed_in: bool = Field(default=False, description="The session lasts 14 days instead of 12 hours")
 
 
+class PasskeyResponse(RequestBody):
+    challenge: str = Field(pattern=r"^[A-Za-z0-9_-]{44}$", description="As it came with the options")
+    response: str = Field(max_length=50_000, description="The browser's PublicKeyCredential as JSON")
+
+
+class PasskeyUse(PasskeyResponse):
+    stay_signed_in: bool = Field(default=False, description="The session lasts 14 days instead of 12 hours")
+
+
+class NewPasskey(PasskeyResponse, Secret):
+    """A new passkey, with the secret of the full session that adds it."""
+
+    name: Annotated[Line, Field(min_length=1, max_length=100)]
+
+
+class PasskeyRemoval(RequestBody):
+    passkey: str | None = Field(default=None, pattern=r"^[0-9a-f]{64}$", description="Without it, all")
+    kept_session: str = Field(default="", max_length=100, description="The secret of a session that goes on")
+
+
 class PutReplyTemplate(RequestBody):
     """A reply template, with its text in each language in which it exists."""
 

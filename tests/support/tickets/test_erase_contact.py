@@ -365,6 +365,7 @@ NOT_PERSONAL = {
     "hash_keys": "purpose secret",
     "customer_names": "account name",
     "staff_links": "digest person browser_digest",
+    "staff_passkeys": "passkey person name host credential",
     "staff_sessions": "digest person",
     "staff_signatures": "person text",
     "reply_templates": "template language title text",

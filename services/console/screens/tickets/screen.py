@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from garant.time import MINUTE
+from services.console.access.errors import SignInNeeded
 from services.console.staff.request import RequestContext
 from services.console.staff.screen import Screen
 
@@ -20,8 +21,11 @@ def read_customer(request: RequestContext, *, required: bool = True) -> str | No
 
 
 def read_past_moment(request: RequestContext, name: str) -> int | None:
-    """Reads a time (ms) from the field `name`, and refuses a future time. Returns None if it is empty."""
+    """Reads a time (ms) from the field `name`, and refuses a future time. Returns None if it is empty.
+    Raises SignInNeeded in a restricted session, because backdating can cause a credit or take one back."""
     at = request.form.moment(name, request.zone, required=False)
+    if at is not None and request.is_restricted:
+        raise SignInNeeded
     if at is not None and at > request.now + _CLOCK_SKEW_MS:
         request.form.refuse(name, "in_the_future")
     return at

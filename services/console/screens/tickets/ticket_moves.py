@@ -11,7 +11,7 @@ from garant.choices import Role
 from garant.client import RequestRefused
 from garant.client.billing.credits import GET_CREDIT, CreditRecordResponse
 from garant.client.endpoint import Endpoint
-from garant.client.support.contacts import ADD_DOMAIN, LIST_CONTACTS
+from garant.client.support.contacts import ADD_DOMAIN, LIST_CONTACTS, NO_CUSTOMER
 from garant.client.support.tickets import (
     ADD_SENDER_AS_CONTACT,
     GET_TICKET,
@@ -41,6 +41,8 @@ def move_to_account(request: StaffRequest, ticket: str) -> Response:
     sender also becomes a contact of that customer, and the sender's email domain one of its domains."""
     if request.is_restricted and request.form.values.keys() & {"add_contact", "add_domain"}:
         raise SignInNeeded  # a new contact could read invoices long after this session has ended
+    if request.is_restricted and request.support.call(GET_TICKET, ticket).account != NO_CUSTOMER:
+        raise SignInNeeded  # an old ticket could earn each customer to whom it is moved a credit
     if account := request.form.values.get("suggested") or read_customer(request):
         with request.form.sending():
             contact = None if "suggested" in request.form.values else request.form.values.get("contact")
@@ -113,6 +115,8 @@ def _ask_first(
     current = request.support.call(endpoint, ticket, body=body | {"dry_run": True})
     if (preview := current.preview) is None:
         return None
+    if preview.lifted and request.is_restricted:
+        raise SignInNeeded  # the customer would lose a missed deadline, and any credit for it
     confirmed = request.form.values.get("previewed")
     if confirmed == preview.digest or not (preview.stays or preview.lifted):
         body["previewed"] = preview.digest

@@ -85,8 +85,9 @@ def end_review(connection: Connection, *, discard_news: bool) -> None:
 
 
 def are_links_paused(connection: Connection, *, for_staff: bool = False) -> bool:
-    """Whether sign-in links are paused until a restore is reviewed. Staff links pause after every restore of
-    support's database: it may bring back a removed admin, who must not be able to confirm the review."""
+    """Whether sign-in links are paused until a restore is reviewed. Staff's emailed links and passkeys pause
+    after every restore of support's database: it may bring back a removed admin, who must not be able to
+    confirm the review."""
     return bool(read_counter(connection, counters, RESTORED_AT if for_staff else DUMPED_AT))
 
 

@@ -110,6 +110,12 @@ def find_quoted_links(connection: Connection, raw: Raw, text: str, now: int) -> 
     return list(connection.scalars(union(*working))) if digests else []
 
 
+def revoke_unemailed_links(connection: Connection, digests: list[str]) -> None:
+    """Revokes those of the links that would start a full session in any browser."""
+    chosen = update(staff_links).where(staff_links.c.digest.in_(digests))
+    connection.execute(chosen.filter_by(browser_digest=None).values(revoked=True))
+
+
 def revoke_links(connection: Connection, digests: list[str]) -> None:
     """Revokes sign-in links. They still count towards the limit on unused links. Otherwise each bounce, which
     revokes the link that it quotes, would allow another email."""

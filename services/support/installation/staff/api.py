@@ -11,18 +11,25 @@ from sqlalchemy import Engine, delete
 
 from garant.client.support.contacts import Recipient
 from garant.client.support.fields import StaffId
-from garant.client.support.staff import StaffLink, StaffMember, StaffSession
+from garant.client.support.staff import (
+    Passkey,
+    PasskeyOptions,
+    SignedInStaff,
+    StaffLink,
+    StaffMember,
+    StaffSession,
+)
 from garant.errors import InvalidRequest
 from services.support.email.sending.outbox import queue_email
 from services.support.email.writing.render_email import render_email
 from services.support.email.writing.write_email import write_email
 from services.support.installation.profile.store import apply_profile
-from services.support.installation.sign_in import links, sessions
+from services.support.installation.sign_in import sessions
 from services.support.installation.sign_in.api import send_afterwards
-from services.support.installation.staff import staff_access
+from services.support.installation.staff import passkeys, staff_access
 from services.support.installation.staff.staff_access import find_staff
 from services.support.settings import SupportSettings
-from services.support.tables import staff, staff_links, staff_sessions, staff_signatures
+from services.support.tables import staff, staff_sessions
 from shared.database import Clock, read_transaction, upsert, write_transaction
 from shared.requests.support import staff as bodies
 from shared.requests.support.portal import Secret
@@ -54,7 +61,7 @@ def staff_routes(engine: Engine) -> APIRouter:
     def erase(person: StaffPath) -> None:
         """Erase the name of somebody who has left. The records of their actions keep their id."""
         with write_transaction(engine) as connection:
-            for table in (staff, staff_links, staff_sessions, staff_signatures):
+            for table in (staff, *staff_access.PERSONAL_TABLES):
                 connection.execute(delete(table).filter_by(person=person))
 
     return routes
@@ -90,18 +97,42 @@ def staff_access_routes(engine: Engine, settings: SupportSettings, clock: Clock)
 
     @routes.post("/{person:path}/remove", status_code=204, response_class=Response)
     def remove(person: StaffPath, body: bodies.StaffChange) -> None:
-        """Revoke a person's sign-in links and sessions, and erase their email address. The name stays."""
+        """Revoke a person's links, passkeys and sessions, and erase their email address. The name stays."""
         with write_transaction(engine) as connection:
             staff_access.set_roles(connection, person, [], force=body.force)
 
     @routes.post("/{person:path}/link", status_code=201)
     def make_link(person: StaffPath) -> StaffLink:
-        """Make a sign-in link that works once, in any browser. The link is not emailed."""
+        """Make a sign-in link that starts a full session, once, in any browser. The link is not emailed, and
+        replaces the person's earlier one."""
         with write_transaction(engine) as connection:
-            row = {"person": staff_access.get_invited(connection, person).person}
             return StaffLink(
-                url=links.make_link(connection, staff_links, row, require_console_url(), clock())
+                url=staff_access.make_unemailed_link(connection, person, require_console_url(), clock())
             )
+
+    @routes.get("/passkeys")
+    def list_passkeys() -> list[Passkey]:
+        """List the passkeys of all staff, oldest first."""
+        with read_transaction(engine) as connection:
+            return passkeys.list_passkeys(connection, settings.console_url)
+
+    @routes.post("/{person:path}/passkey-options")
+    def begin_registration(person: StaffPath) -> PasskeyOptions:
+        """Make the options with which a browser creates a passkey. Nothing is stored."""
+        with read_transaction(engine) as connection:
+            return passkeys.begin_registration(connection, require_console_url(), person, clock())
+
+    @routes.post("/{person:path}/passkeys", status_code=204, response_class=Response)
+    def add_passkey(person: StaffPath, body: bodies.NewPasskey) -> None:
+        """Verify and store a passkey. Answers 409 unless the session is this person's, and full."""
+        with write_transaction(engine) as connection:
+            passkeys.add_passkey(connection, require_console_url(), person, body, clock())
+
+    @routes.post("/{person:path}/remove-passkeys", status_code=204, response_class=Response)
+    def remove_passkeys(person: StaffPath, body: bodies.PasskeyRemoval) -> None:
+        """Remove one of a person's passkeys, or all, and end the person's sessions."""
+        with write_transaction(engine) as connection:
+            passkeys.remove_passkeys(connection, person, body)
 
     @routes.post("/sign-in-links", status_code=202, response_class=Response)
     def request_link(body: bodies.StaffLinkRequest, afterwards: BackgroundTasks) -> None:
@@ -121,12 +152,23 @@ def staff_access_routes(engine: Engine, settings: SupportSettings, clock: Clock)
         with write_transaction(engine) as connection:
             return staff_access.start_session(connection, body, clock())
 
+    @routes.post("/sessions/options")
+    def begin_sign_in() -> PasskeyOptions:
+        """Make the options with which a browser uses a passkey. Nothing is stored."""
+        return passkeys.begin_sign_in(require_console_url(), clock())
+
+    @routes.post("/sessions/passkey", status_code=201)
+    def start_passkey_session(body: bodies.PasskeyUse) -> StaffSession:
+        """Exchange a passkey's response for the secret of a full session. Answers 404 if the response is
+        refused, and 409 while a restore is under review."""
+        with write_transaction(engine) as connection:
+            return passkeys.start_session(connection, require_console_url(), body, clock())
+
     @routes.post("/sessions/check")
-    def check_session(body: Secret) -> StaffMember:
+    def check_session(body: Secret) -> SignedInStaff:
         """Return a session's staff member with their current roles, or 404 if the session has ended."""
         with read_transaction(engine) as connection:
-            session = sessions.get_session(connection, staff_sessions, body.secret, clock())
-            return staff_access.get_invited(connection, session.person)
+            return staff_access.check_session(connection, body.secret, clock())
 
     @routes.post("/sessions/end", status_code=204, response_class=Response)
     def end_session(body: Secret) -> None:

@@ -1,8 +1,9 @@
 """Who may sign in to the console by a link, and in which browser.
 
-Others may read the Sent folder, so an emailed link works only in the browser that asked for it. A stranger
-could ask from many browsers and flood the mailbox, but a hard limit would lock the owner out. So once an
-address has a few unused links, all further browsers share a single link. Earlier links are unaffected.
+Others may read the Sent folder, so an emailed link works only in the browser that asked for it, and starts
+only a restricted session. A stranger could ask from many browsers and flood the mailbox, but a hard limit
+would lock the owner out. So once an address has a few unused links, all further browsers share a single link.
+Earlier links are unaffected.
 """
 
 from __future__ import annotations
@@ -13,18 +14,20 @@ from sqlalchemy import Connection, delete, func, select, update
 
 from garant.choices import Role
 from garant.client.support.contacts import Recipient
-from garant.client.support.staff import StaffMember, StaffSession
+from garant.client.support.staff import SignedInStaff, StaffMember, StaffSession
 from garant.email_address import is_valid_address
 from garant.errors import Conflict, NotFound
 from garant.time import DAY
 from services.support.installation.sign_in import links, sessions
 from services.support.installation.sign_in.links import digest_of
 from services.support.settings import SupportSettings
-from services.support.tables import staff, staff_links, staff_sessions, staff_signatures
+from services.support.tables import staff, staff_links, staff_passkeys, staff_sessions, staff_signatures
 from shared.database import lock_name, upsert
 from shared.requests.support.staff import Invitation, StaffLinkRequest, StaffLinkUse
 
 _UNSHARED_A_DAY = 5
+PERSONAL_TABLES = (staff_links, staff_passkeys, staff_sessions, staff_signatures)
+"""The tables whose rows are deleted when their person is removed or erased."""
 
 
 def find_staff(connection: Connection, **values: object) -> list[StaffMember]:
@@ -66,10 +69,19 @@ def set_roles(connection: Connection, person: str, roles: list[Role], *, force: 
         get_invited(connection, person)
     else:
         change = change.values(email=None, invited=False)
-        for table in (staff_links, staff_sessions, staff_signatures):
+        for table in PERSONAL_TABLES:
             connection.execute(delete(table).filter_by(person=person))
     if not connection.execute(change).rowcount:
         raise NotFound("there is no such person: see `garant staff list`")
+
+
+def make_unemailed_link(connection: Connection, person: str, console_url: str, now: int) -> str:
+    """Returns a link that starts a full session in any browser. It replaces the person's earlier link of this
+    kind, so that one that went astray can be taken back. Raises NotFound."""
+    lock_name(connection, "staff")
+    get_invited(connection, person)
+    connection.execute(delete(staff_links).filter_by(person=person, browser_digest=None))
+    return links.make_link(connection, staff_links, {"person": person}, console_url, now)
 
 
 def find_due_link(connection: Connection, asked: StaffLinkRequest, now: int) -> dict[str, str] | None:
@@ -101,7 +113,23 @@ def start_session(connection: Connection, use: StaffLinkUse, now: int) -> StaffS
     proofs = (use.asked.browser, use.asked.address.lower()) if use.asked else ()
     if link.browser_digest not in (None, *map(digest_of, proofs)):
         raise Conflict("open this link in the browser that asked for it")
-    lasts_ms = sessions.LASTING_SESSION_MS if use.stay_signed_in else None
+    is_full = link.browser_digest is None
+    return open_session(connection, link.person, now, is_full=is_full, stays=use.stay_signed_in)
+
+
+def open_session(
+    connection: Connection, person: str, now: int, *, is_full: bool, stays: bool
+) -> StaffSession:
+    """Starts a session for a person who has proved who they are. Raises NotFound unless they are invited."""
+    lasts_ms = sessions.LASTING_SESSION_MS if stays else None
     ends_at = now + lasts_ms if lasts_ms else None
-    secret = sessions.store_session(connection, staff_sessions, now, person=link.person, ends_at=ends_at)
-    return StaffSession(secret=secret, member=get_invited(connection, link.person), lasts_ms=lasts_ms)
+    secret = sessions.store_session(
+        connection, staff_sessions, now, person=person, ends_at=ends_at, is_full=is_full
+    )
+    return StaffSession(secret=secret, member=check_session(connection, secret, now), lasts_ms=lasts_ms)
+
+
+def check_session(connection: Connection, secret: str, now: int) -> SignedInStaff:
+    """Returns a session's person with their current roles. Raises NotFound once the session has ended."""
+    session = sessions.get_session(connection, staff_sessions, secret, now)
+    return SignedInStaff(**get_invited(connection, session.person).model_dump(), is_full=session.is_full)
