@@ -10,7 +10,7 @@ from services.support.notifications.recipients import (
     list_ticket_staff,
 )
 from services.support.settings import SupportSettings
-from services.support.tables import REMOVED_STAFF, outgoing_emails
+from services.support.tables import outgoing_emails
 from tests.support.helper import ANNA, STAFF, Inbox, add_customers, email, support_settings
 
 MAX = "max@garant.example"
@@ -25,10 +25,11 @@ def invite(http, address):
     return http.post("/staff", json={"address": address, "roles": ["support"]}).json()["person"]
 
 
-@pytest.fixture
-def removed(engine):
-    with engine.begin() as connection:
-        REMOVED_STAFF.add(connection, [STAFF], 0)
+@pytest.fixture(params=["remove", "erase"])
+def removed(request, http):
+    path = f"/staff/{invite(http, STAFF)}"
+    answer = http.post(f"{path}/remove", json={}) if request.param == "remove" else http.delete(path)
+    assert answer.status_code == 204
 
 
 def list_recipients(engine, **named):

@@ -61,6 +61,7 @@ def staff_routes(engine: Engine) -> APIRouter:
     def erase(person: StaffPath) -> None:
         """Erase the name of somebody who has left. The records of their actions keep their id."""
         with write_transaction(engine) as connection:
+            staff_access.note_removal(connection, person)
             for table in (staff, *staff_access.PERSONAL_TABLES):
                 connection.execute(delete(table).filter_by(person=person))
 

@@ -21,7 +21,14 @@ from garant.time import DAY
 from services.support.installation.sign_in import links, sessions
 from services.support.installation.sign_in.links import digest_of
 from services.support.settings import SupportSettings
-from services.support.tables import staff, staff_links, staff_passkeys, staff_sessions, staff_signatures
+from services.support.tables import (
+    REMOVED_STAFF,
+    staff,
+    staff_links,
+    staff_passkeys,
+    staff_sessions,
+    staff_signatures,
+)
 from shared.database import lock_name, upsert
 from shared.requests.support.staff import Invitation, StaffLinkRequest, StaffLinkUse
 
@@ -68,6 +75,7 @@ def set_roles(connection: Connection, person: str, roles: list[Role], *, force: 
     if roles:
         get_invited(connection, person)
     else:
+        note_removal(connection, person)
         change = change.values(email=None, invited=False)
         for table in PERSONAL_TABLES:
             connection.execute(delete(table).filter_by(person=person))
@@ -82,6 +90,12 @@ def make_unemailed_link(connection: Connection, person: str, console_url: str, n
     get_invited(connection, person)
     connection.execute(delete(staff_links).filter_by(person=person, browser_digest=None))
     return links.make_link(connection, staff_links, {"person": person}, console_url, now)
+
+
+def note_removal(connection: Connection, person: str) -> None:
+    """Keeps a keyed hash of the person's address before it is erased, as the settings may still name it."""
+    addresses = [one.email for one in find_staff(connection, person=person) if one.email]
+    REMOVED_STAFF.add(connection, addresses, at=0)
 
 
 def find_due_link(connection: Connection, asked: StaffLinkRequest, now: int) -> dict[str, str] | None:
