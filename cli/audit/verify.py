@@ -84,6 +84,8 @@ def verify(
     if from_snapshot and archive is not None:
         raise click.UsageError("--from-snapshot goes on from the snapshots in Kafka: leave out --archive.")
     try:
+        if archive is None and (lost := list_empty_databases()):
+            raise OperatorError("\n".join(lost))
         known_ids = set() if known is None else _read_ids(known)
         with ReplayProgress() as progress:
             options = ChainOptions(settle_s, archive, from_snapshot, probe_days, processes)
@@ -107,9 +109,8 @@ def verify(
 
 
 def _note_restore(findings: Findings) -> None:
-    """Adds a note if a database is lost, or if staff have yet to review a restore. Does nothing if the
-    services cannot be asked. An auditor may have no access to them."""
-    findings.left_out.extend(list_empty_databases())
+    """Adds a note if staff have yet to review a restore. Does nothing if support cannot be asked. An auditor
+    may have no access to support."""
     with suppress(OperatorError):
         if SUPPORT.call(GET_BACKUPS, timeout_s=5.0).review:
             findings.left_out.append(

@@ -31,7 +31,8 @@ from cli.backup.target import (
     check_space,
     check_target,
     copy_own_archive,
-    is_elsewhere,
+    is_off_own_disk,
+    is_on_another_machine,
     last_dump_file,
     note_place,
     open_target,
@@ -105,7 +106,7 @@ def _back_up(target: str | None, new_archive: bool, scheduled: bool) -> dict[str
     if (home / "kafka").exists() and not (read_run(home) or os.environ.get("GARANT_KAFKA_BOOTSTRAP")):
         raise OperatorError(f"Garant is not running in {home}. Start it, or only `garant run kafka`.")
     with _open(target, home) as (storage, folder), record_pace(home):
-        is_default, is_away = target == settings.target, is_elsewhere(storage, home)
+        is_default, leaves_disk = target == settings.target, is_off_own_disk(storage, home)
         check_target(storage, home, is_default=is_default, new_archive=new_archive)
         identities = {config.name: databases.read_identity(url, config) for config, url in urls.items()}
         check_databases(home, identities, new_archive=new_archive)
@@ -123,12 +124,11 @@ def _back_up(target: str | None, new_archive: bool, scheduled: bool) -> dict[str
                     raise OperatorError(f"{target} belongs to another installation. Use a new target.")
                 if theirs.is_hourly and name != _read_name(home / _RESTORED_DUMP):
                     hourly.add(name)
-        encryption = choose_encryption(home, passphrase, last, is_away, accepts_none=settings.unencrypted)
+        encryption = choose_encryption(home, passphrase, last, leaves_disk, accepts_none=settings.unencrypted)
         dump.is_all_encrypted = encryption == "all"
         dumps.prune_dumps(storage, dump.name, settings.keep, hourly)  # frees space on a full target
         check_space(storage, home, sum(databases.read_size(url, config) for config, url in urls.items()))
-        if not new_archive:
-            copy_own_archive(storage, home)
+        copied = "" if new_archive else copy_own_archive(storage, home)
         for config, url in urls.items():  # first: dumps must not be newer than the archive
             databases.copy_database(url, file := folder / f"{config.name}.db", config)
             dump.secrets += databases.split_secrets(file, folder / dumps.SECRETS / file.name)
@@ -151,6 +151,8 @@ def _back_up(target: str | None, new_archive: bool, scheduled: bool) -> dict[str
         dumps.prune_dumps(storage, dump.name, settings.keep, hourly)
         if is_default:
             note_place(storage, home)
+    if copied and is_default:
+        click.echo(f"The archive was copied from {copied}. You can delete that folder's content.")
     if encryption == "secrets":
         click.echo("Only the secrets are encrypted, until an admin types the passphrase again: see Today.")
     elif dump.secrets:
@@ -158,7 +160,11 @@ def _back_up(target: str | None, new_archive: bool, scheduled: bool) -> dict[str
         click.echo("\n  ".join(lacking))
     kind = "encrypted dump" if dump.is_all_encrypted else "dump"
     click.echo(f"Backed up to {storage.location} as {kind} {dump.name}.")
-    return {"is_elsewhere": is_away, "encryption": encryption} if is_default else {}
+    report: dict[str, str | int] = {
+        "is_elsewhere": is_on_another_machine(storage, home),
+        "encryption": encryption,
+    }
+    return report if is_default else {}
 
 
 def _read_name(file: Path) -> str:
@@ -194,6 +200,7 @@ def restore(target: str, name: str | None, without_secrets: bool, only: Service 
             for line in restore_installation(storage, home, folder, dump):
                 click.echo(line)
             write_atomically(last_dump_file(storage, home), names[-1].encode())
+            note_place(storage, home)
             backup_passphrase.confirm(home)  # any passphrase on a new machine was entered there
         shutil.rmtree(home / KNOWN_DATABASES, ignore_errors=True)  # an old dump gets a new identity
         write_atomically(home / _RESTORED_DUMP, dump.name.encode())

@@ -17,21 +17,22 @@ PLAIN_TEXT_ADVICE = (
 
 
 def choose_encryption(
-    home: Path, passphrase: str, last: Dump | None, is_elsewhere: bool, *, accepts_none: bool
+    home: Path, passphrase: str, last: Dump | None, leaves_disk: bool, *, accepts_none: bool
 ) -> Encryption:
     """Returns what the next dump encrypts. `last` is the target's newest dump, if any.
 
-    Raises OperatorError if there is no passphrase for a target on another machine, unless the operator
-    `accepts_none` or the backups there have not been encrypted so far.
+    Raises OperatorError if there is no passphrase for a bucket or another disk (`leaves_disk`),
+    unless the operator `accepts_none` or the backups there have not been encrypted so far.
     """
     if not backup_passphrase.is_confirmed(home):
-        if passphrase and (last or (home / LAST_DUMPS).exists()):
+        is_upgraded = last is not None or (home / LAST_DUMPS).exists()
+        if is_upgraded and passphrase:
             backup_passphrase.await_confirmation(home, passphrase)
             return "secrets"
-        if passphrase or not (last and last.salt):  # any passphrase is newer than whole encryption
+        if not is_upgraded or (last and last.format == 1 and not last.salt):  # it has no earlier passphrase
             backup_passphrase.confirm(home)
     if passphrase:
         return "all"
-    if is_elsewhere and not accepts_none and (last is None or last.is_all_encrypted):
-        raise OperatorError(f"This backup would leave the machine unencrypted. {PLAIN_TEXT_ADVICE}")
+    if leaves_disk and not accepts_none and (last is None or last.is_all_encrypted):
+        raise OperatorError(f"This backup would leave Garant's disk unencrypted. {PLAIN_TEXT_ADVICE}")
     return "declined" if accepts_none else "none"

@@ -4,6 +4,7 @@ folder, so GARANT_HOME remembers the last dump at each target."""
 from __future__ import annotations
 
 import os
+import re
 import shutil
 from collections.abc import Mapping
 from contextlib import suppress
@@ -26,7 +27,8 @@ from shared.security.private_files import make_private_folder, write_atomically
 _FSTAB, _MOUNTED = Path("/etc/fstab"), Path("/proc/self/mounts")
 LAST_DUMPS = ".last-dumps"
 _ON_OWN_DISK = ".backups-on-own-disk"
-"""The file that names the folder to which the hourly backups go, while that folder is on this machine."""
+"""The file that names the folder to which the hourly backups go, while that folder is on Garant's own disk."""
+_NETWORK_FILE_SYSTEM = re.compile(r"nfs\d?|cifs|smb3|ceph|glusterfs|lustre|afs|fuse(\..+)?")
 _RESERVE_BYTES = 2**30
 
 
@@ -41,7 +43,7 @@ def open_target(target: str, home: Path) -> Storage:
     return Storage(target if "://" in target else str(path))
 
 
-def is_elsewhere(storage: Storage, home: Path) -> bool:
+def is_off_own_disk(storage: Storage, home: Path) -> bool:
     """Whether the target is a bucket, or a folder on neither the system's disk nor that of GARANT_HOME."""
     if not (path := Path(storage.location)).is_absolute():
         return True
@@ -50,13 +52,23 @@ def is_elsewhere(storage: Storage, home: Path) -> bool:
     return _find_device(path) not in (_find_device(home.absolute()), _find_device(Path("/")))
 
 
+def is_on_another_machine(storage: Storage, home: Path) -> bool:
+    """Whether the target is a bucket or a network share. Only Linux tells a share from another disk."""
+    if not (path := Path(storage.location)).is_absolute() or not _MOUNTED.exists():
+        return is_off_own_disk(storage, home)
+    mounts = _read_mounts(_MOUNTED)
+    kind = next((mounts[one] for one in (path, *path.parents) if one in mounts), "")
+    return bool(_NETWORK_FILE_SYSTEM.fullmatch(kind))
+
+
 def _find_device(path: Path) -> int:
     return next(one for one in (path, *path.parents) if one.exists()).stat().st_dev
 
 
 def note_place(storage: Storage, home: Path) -> None:
-    """Remembers whether the hourly backups, which have just gone to `storage`, are on this machine."""
-    if is_elsewhere(storage, home):
+    """Remembers whether the backups, which were last written to or restored from `storage`,
+    are on Garant's own disk."""
+    if is_off_own_disk(storage, home):
         (home / _ON_OWN_DISK).unlink(missing_ok=True)
     else:
         write_atomically(home / _ON_OWN_DISK, storage.location.encode())
@@ -66,20 +78,23 @@ def _read_own_place(home: Path) -> str:
     return (home / _ON_OWN_DISK).read_text() if (home / _ON_OWN_DISK).exists() else ""
 
 
-def copy_own_archive(storage: Storage, home: Path) -> None:
+def copy_own_archive(storage: Storage, home: Path) -> str:
     """Begins a new archive as a copy of the archive on this machine's disk, if there is one. Kafka has
-    already deleted the older probe results, so a move would otherwise leave them behind."""
+    already deleted the older probe results, so a move would otherwise leave them behind. Returns the
+    folder that was copied, or ""."""
     own = _read_own_place(home)
     with suppress(ArchiveDamaged):  # damage to the old archive must not prevent the new one
         if own and storage.read(MANIFEST) is None and (manifest := find_manifest(source := Storage(own))):
             for path in (*manifest.paths(), MANIFEST):  # the manifest is last, so a broken copy is repeated
                 if (data := source.read(path)) is not None:
                     storage.write(path, data)
+            return own
+    return ""
 
 
 def check_space(storage: Storage, home: Path, database_bytes: int) -> None:
-    """Raises SpaceShort if a backup to the disk of GARANT_HOME might leave less than 1 GiB for Garant."""
-    if not (path := Path(storage.location)).is_absolute() or _find_device(path) != _find_device(home):
+    """Raises SpaceShort if a backup to the folder beside the data might leave less than 1 GiB for Garant."""
+    if storage.location != str(find_local_folder()):
         return
     needed = 3 * database_bytes + _RESERVE_BYTES  # the unpacked dump, its VACUUM, and the packed dump
     if storage.read(MANIFEST) is None:  # the first archive is smaller than Kafka's own files
@@ -87,7 +102,7 @@ def check_space(storage: Storage, home: Path, database_bytes: int) -> None:
     if (free := shutil.disk_usage(home).free) < needed:
         raise SpaceShort(
             f"The backup was skipped, so that it does not fill Garant's disk: it needs {needed / 1e9:.1f} "
-            f"GB, and {free / 1e9:.1f} GB are free. Make room, or move GARANT_BACKUP_TARGET to another disk."
+            f"GB, and {free / 1e9:.1f} GB are free. Make room, or set GARANT_BACKUP_TARGET to another disk."
         )
 
 
@@ -104,11 +119,11 @@ def check_target(storage: Storage, home: Path, *, is_default: bool, new_archive:
     `new_archive`, and for the folder beside the data, only the mount is checked.
     """
     with suppress(OSError):  # only Linux has both files
-        for point in _read_mount_points(_FSTAB) - _read_mount_points(_MOUNTED):
+        for point in _read_mounts(_FSTAB).keys() - _read_mounts(_MOUNTED).keys():
             if Path(storage.location).is_relative_to(point):
                 raise OperatorError(f"{point} is in {_FSTAB}, but is not mounted. Run `mount {point}`.")
     own, local = _read_own_place(home), str(find_local_folder())
-    is_move = own == local or (bool(own) and is_elsewhere(storage, home))
+    is_move = own == local or (bool(own) and is_off_own_disk(storage, home))
     if new_archive or storage.location == local or (is_move and storage.location == own):  # a new mount
         return
     file, newest = last_dump_file(storage, home), max(list_dumps(storage), default="")
@@ -139,6 +154,7 @@ def check_databases(home: Path, identities: Mapping[str, str], *, new_archive: b
         write_atomically(file, identity.encode())
 
 
-def _read_mount_points(table: Path) -> set[Path]:
+def _read_mounts(table: Path) -> dict[Path, str]:
+    """Returns the type of file system at each mount point, except for the root."""
     rows = (line.partition("#")[0].split() for line in table.read_text(errors="replace").splitlines())
-    return {Path(row[1].replace(r"\040", " ")) for row in rows if len(row) > 1 and row[1] != "/"}
+    return {Path(row[1].replace(r"\040", " ")): row[2] for row in rows if len(row) > 2 and row[1] != "/"}

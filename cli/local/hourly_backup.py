@@ -9,7 +9,7 @@ import time
 from pathlib import Path
 
 from cli.local.supervisor import Program, Supervisor
-from shared.runtime.settings_file import LOADED_VARIABLE
+from shared.runtime.settings_file import blank_loaded_settings
 
 _HOUR_S, _NAME, _STARTED = 3_600, "backup", ".backup-started"
 
@@ -27,10 +27,9 @@ def start_due_backup(supervisor: Supervisor, home: Path) -> None:
         started.touch()
         limit = ("timeout", "20h") if shutil.which("timeout") else ()
         command = (*limit, "nice", sys.executable, "-P", "-m", "garant", "backup", "--scheduled")
-        # The backup reads garant.env itself, so that it finds a target that was entered since the start.
-        supervisor.start(
-            [Program(_NAME, command, once=True)], {"GARANT_HOME": str(home), LOADED_VARIABLE: ""}
-        )
+        # The backup reads garant.env itself, so that a new target or passphrase applies without a restart.
+        env = blank_loaded_settings() | {"GARANT_HOME": str(home)}
+        supervisor.start([Program(_NAME, command, once=True)], env)
 
 
 def forget_running_backup(supervisor: Supervisor, home: Path) -> None:

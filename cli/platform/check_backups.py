@@ -46,8 +46,8 @@ def _try_target() -> Diagnosis:
         folder = next(one for one in (path, *path.parents) if one.exists())
         if not os.access(folder, os.W_OK):
             return Diagnosis("warning", f"this user may not write to {folder}: change its owner.")
-        if not target.is_elsewhere(storage, home):
-            return Diagnosis("warning", f"{path} is on this server's own disk: mount another one there.")
+        if not target.is_on_another_machine(storage, home):
+            return Diagnosis("warning", f"{path} is on this server's own disk: mount a share there.")
     if is_plain:
         return Diagnosis("warning", encryption.PLAIN_TEXT_ADVICE)
     if not target.last_dump_file(storage, home).exists():  # a misspelt bucket looks like an empty one

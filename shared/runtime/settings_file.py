@@ -18,8 +18,9 @@ from shared.security.private_files import make_private_file, write_atomically
 from shared.user_input.text_files import TextUnreadable, decode_text
 
 SETTINGS_FILE = "garant.env"
-LOADED_VARIABLE = "_GARANT_SETTINGS_FILE"
+_LOADED = "_GARANT_SETTINGS_FILE"
 """The variable that names the settings file already loaded, so that child processes do not read it again."""
+_loaded_names: set[str] = set()
 _ASSIGNMENT = re.compile(r"\s*(?:export\s+)?(\w+)\s*=([^\0]*)")
 _VALUE = re.compile(
     r"""(?:\s*('[^']*'(?:"'"'[^']*')*|"[^"]*")|(?!\s*['"“”„‘’]|[^#]*\s[A-Z_]+=)(.*?))(?:\s+#.*|\s*)"""
@@ -39,14 +40,21 @@ def load_settings_file() -> None:
     SettingsFileInvalid. A service that `garant up` starts inherits the values and does not read the file, so
     a half-edited file cannot keep it from restarting."""
     path = home_folder().absolute() / SETTINGS_FILE
-    if os.environ.get(LOADED_VARIABLE) == str(path):
+    if os.environ.get(_LOADED) == str(path):
         return
     for name, value in read_settings_file(path).items():
         if value and not os.environ.get(name):
             os.environ[name] = value
+            _loaded_names.add(name)
     if os.access(path, os.W_OK):
         make_private_file(path)
-    os.environ[LOADED_VARIABLE] = str(path)
+    os.environ[_LOADED] = str(path)
+
+
+def blank_loaded_settings() -> dict[str, str]:
+    """Returns the variables with which a child process reads the settings file anew. They blank what this
+    process has loaded from the file."""
+    return dict.fromkeys((_LOADED, *_loaded_names), "")
 
 
 def read_settings_file(path: Path) -> dict[str, str]:

@@ -51,6 +51,7 @@ def test_backups_begin_beside_the_data_and_move_to_a_bucket_without_a_flag(tmp_p
     (home / "status.db").unlink()
     leave_empty_database(home)
     assert "not restored" not in garant_in(environment)("restore", "--only", "status")
+    update_settings_file(home / "garant.env", {"GARANT_BACKUP_PASSPHRASE": "replaced before it is used"})
     with closing(sqlite3.connect(home / "status.db")) as db:
         assert db.execute("SELECT count(private_key) FROM signing_keys").fetchall() == [(1,)]
 
@@ -61,11 +62,13 @@ def test_backups_begin_beside_the_data_and_move_to_a_bucket_without_a_flag(tmp_p
         web.post("/sign-in", data={"person": STAFF}, headers={"Sec-Fetch-Site": "same-origin"})
         assert garant("evidence", "keys", "list") == keys
         update_settings_file(home / "garant.env", {"GARANT_BACKUP_TARGET": bucket.location})
+        update_settings_file(home / "garant.env", {"GARANT_BACKUP_PASSPHRASE": ""})
         assert "GARANT_BACKUP_PASSPHRASE" in garant("backup", status=1)
         assert bucket.list_files() == []
         update_settings_file(home / "garant.env", {"GARANT_BACKUP_PASSPHRASE": "several random words"})
         let_an_hour_pass()
         eventually(lambda: "Back up to another machine" not in web.get("/today").text)
-        assert dumps.read_index(bucket, *dumps.list_dumps(bucket)).is_all_encrypted
+        assert (dump := dumps.read_index(bucket, *dumps.list_dumps(bucket))).is_all_encrypted
+        dumps.read_dump(bucket, dump, tmp_path / "opened", "several random words")
         assert len(dumps.list_dumps(local)) == 2
         assert "ok: backups" in garant("platform", "check")

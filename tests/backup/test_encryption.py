@@ -18,7 +18,7 @@ from shared.security import backup_passphrase
 from tests.commands.helper import refusal
 
 FILES = {"support.db": b"Dear Eve, " * 3, "home/empty": b"", "secrets/home/a.token": b"hush" * 4}
-PLAIN, SECRETS_ONLY = dumps.Dump("a", "/", b""), dumps.Dump("a", "/", b"salt")
+PLAIN, SECRETS_ONLY = (dumps.Dump("a", "/", salt, format=1) for salt in (b"", b"salt"))
 WHOLE = dumps.Dump("a", "/", b"salt", is_all_encrypted=True)
 
 
@@ -134,3 +134,11 @@ def test_another_machine_needs_a_passphrase_or_a_refusal_also_if_one_was_removed
     assert choose_encryption(tmp_path, "", last, True, accepts_none=True) == "declined"
     assert choose_encryption(tmp_path, "", last, False, accepts_none=False) == "none"
     assert choose_encryption(tmp_path, "new", last, True, accepts_none=True) == "all"
+
+
+@pytest.mark.usefixtures("quick_keys")
+def test_backups_beside_the_data_confirm_no_passphrase_that_only_a_crontab_has(tmp_path: Path) -> None:
+    (tmp_path / ".last-dumps").mkdir()
+    for last in (None, dumps.Dump("a", "/", b"")):
+        assert choose_encryption(tmp_path, "", last, False, accepts_none=False) == "none"
+    assert choose_encryption(tmp_path, "old", SECRETS_ONLY, True, accepts_none=False) == "secrets"

@@ -225,6 +225,13 @@ def test_not_even_the_first_backup_goes_to_a_share_that_is_not_mounted(
     assert "is not mounted" not in backup(folder)
 
 
+@pytest.mark.parametrize(("kind", "is_remote"), [("nfs4", True), ("fuse.sshfs", True), ("ext4", False)])
+def test_a_second_disk_is_not_another_machine(home: Path, monkeypatch, kind: str, is_remote: bool) -> None:
+    monkeypatch.setattr(target, "_MOUNTED", home / "mounts")
+    (home / "mounts").write_text(f"a /mnt cifs\nb /mnt/b autofs\nb /mnt/b {kind}\n")
+    assert target.is_on_another_machine(Storage("/mnt/b/garant"), home) == is_remote
+
+
 @pytest.fixture
 def disk(tmp_path: Path) -> Iterator[SmallDisk]:
     with small_disk(tmp_path / "share", 4) as mounted_disk:

@@ -48,8 +48,7 @@ class BackupState(Answer):
     )
     is_elsewhere: bool | None = Field(
         default=None,
-        description="Whether the hourly backups go to a bucket or another disk than Garant's own, or null if "
-        "unknown",
+        description="Whether the hourly backups go to a bucket or a network share, or null if unknown",
     )
     encryption: Encryption | None = Field(
         default=None,
