@@ -470,14 +470,16 @@ def list_credit_transfers(as_json: bool) -> None:
 
 @app.command("retry")
 @click.argument("credit", required=False)
-def retry_credit_transfers(credit: str | None) -> None:
+@click.option("--to-new-system", is_flag=True, help="Send a CREDIT that waits after a switch of systems.")
+def retry_credit_transfers(credit: str | None, to_new_system: bool) -> None:
     """Ask the external billing system about credits again now.
 
     Without CREDIT, all transfers that have a problem are retried. With CREDIT, the quiet period that follows
-    a change is skipped, and a credit that waits after a switch of systems goes to the new system.
-    `garant credit transfers` shows the result within a minute.
+    a change is skipped. `garant credit transfers` shows the result within a minute.
     """
-    number = BILLING.call(RETRY_TRANSFERS, body={"credit": credit}).transfers
+    if to_new_system and credit is None:
+        raise click.UsageError("--to-new-system needs a CREDIT: check each one in the old system first.")
+    number = BILLING.call(RETRY_TRANSFERS, body={"credit": credit, "to_new_system": to_new_system}).transfers
     if credit is not None and not number:
         raise click.ClickException(f"no transfer of {credit} is open; see `garant credit transfers`")
     click.echo(f"to be tried again: {number}")

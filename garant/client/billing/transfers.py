@@ -30,6 +30,10 @@ class TransferResponse(Answer):
     changed_at: TimeText
 
 
+LEFT_BEHIND = "the previous billing system may deduct this credit: "
+"""How the `problem` of a credit begins that waits for a person after a switch of billing systems."""
+
+
 class RetriedResponse(Answer):
     transfers: int = Field(
         description="The number of transfers that billing will check with the other billing system in its "

@@ -33,7 +33,7 @@ def transfer_routes(engine: Engine, clock: Clock) -> APIRouter:
     @routes.post("/transfers/retry")
     def retry(body: RetryTransfers) -> RetriedResponse:
         """Retries the transfer of one credit, or all transfers with a problem, ahead of their schedule."""
-        if body.credit is not None:
+        if body.credit is not None and body.to_new_system:
             release_left_behind(engine, body.credit)
         due_at = clock() if body.credit is None else ASKED_FOR
         return RetriedResponse(transfers=retry_transfers(engine, due_at, body.credit))

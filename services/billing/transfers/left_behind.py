@@ -6,11 +6,11 @@ from typing import Any
 
 from sqlalchemy import Engine, Row
 
+from garant.client.billing.transfers import LEFT_BEHIND
 from services.billing.tables import credit_transfers
 from services.billing.transfers.schedule import CHECK_EVERY_MS, update_transfers
 from services.billing.transfers.store import NO_CONNECTOR
 
-_PROBLEM = "the previous billing system may deduct this credit: "
 _transfer = credit_transfers.c
 
 
@@ -19,9 +19,9 @@ def wait_if_left_behind(engine: Engine, transfer: Row[Any], system: str | None, 
     if transfer.system in (None, NO_CONNECTOR, system) or not (transfer.written or transfer.unanswered):
         return False
     problem = (
-        f"{_PROBLEM}it was sent to {transfer.system} as {transfer.reference}. If it is on an invoice there, "
-        "record that deduction. Otherwise delete its line there. Only then check again "
-        f"(`garant credit retry {transfer.credit}`), because that sends what is open to the new system"
+        f"{LEFT_BEHIND}it was sent to {transfer.system} as {transfer.reference}. If it is on an invoice there, "
+        "record that deduction. Otherwise delete its line there. Then send what is open to the new system: "
+        f"`garant credit retry {transfer.credit} --to-new-system`"
     )
     is_unchanged = _transfer.number == transfer.number, _transfer.system == transfer.system
     update_transfers(engine, *is_unchanged, problem=problem, next_attempt_at=now + CHECK_EVERY_MS)
@@ -30,5 +30,5 @@ def wait_if_left_behind(engine: Engine, transfer: Row[Any], system: str | None, 
 
 def release_left_behind(engine: Engine, credit: str) -> None:
     """Forgets that the old system got the credit, but only if staff could already read that problem."""
-    waits = _transfer.credit == credit, _transfer.problem.startswith(_PROBLEM)
+    waits = _transfer.credit == credit, _transfer.problem.startswith(LEFT_BEHIND)
     update_transfers(engine, *waits, system=NO_CONNECTOR, written=None, unanswered=None, problem=None)

@@ -192,6 +192,8 @@ class TransferQuery(PageByNumber):
 
 
 class RetryTransfers(RequestBody):
-    """Retries the transfer of one `credit`, or by default all transfers that have a problem."""
+    """Retries the transfer of one `credit`, or by default all transfers that have a problem.
+    `to_new_system` also lets that credit go to the new billing system after a switch."""
 
     credit: AnyId | None = None
+    to_new_system: bool = False

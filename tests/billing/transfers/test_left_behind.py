@@ -12,6 +12,8 @@ from shared.database import write_transaction
 from tests.billing.helper import CREDIT, ON_BOTH, credit
 from tests.billing.transfers.test_connectors import Spreadsheet, transfer
 
+DECISION = {"credit": CREDIT, "to_new_system": True}
+
 
 class SecondSystem:
     """Notes the amounts that it is sent."""
@@ -52,15 +54,15 @@ def change_transfer(billing, **values):
 @pytest.mark.parametrize("sent", [{"written": 20_00}, {"written": None, "unanswered": "deduct"}])
 def test_it_goes_to_the_second_system_only_once_a_person_retries_that_credit(billing, http, second, sent):
     change_transfer(billing, **sent)
-    # Neither a retry from before the problem was shown, nor a retry of all problems decides anything.
-    for body in ({"credit": CREDIT}, {}):
+    # Neither a decision from before the problem was shown, nor a mere retry decides anything.
+    for body in (DECISION, {"credit": CREDIT}, {}):
         assert http.post("/transfers/retry", json=body).json() == {"transfers": 1}
         problem = transfer(billing, second.connector)
         assert f"csv as {CREDIT}#1" in problem
-        assert f"`garant credit retry {CREDIT}`" in problem
+        assert f"`garant credit retry {CREDIT} --to-new-system`" in problem
     assert second.amounts == []
     for _ in range(2):
-        assert http.post("/transfers/retry", json={"credit": CREDIT}).json() == {"transfers": 1}
+        assert http.post("/transfers/retry", json=DECISION).json() == {"transfers": 1}
         assert (transfer(billing, second.connector), second.amounts) == (None, [20_00])
 
 
@@ -76,7 +78,7 @@ def test_it_is_never_sent_if_the_first_systems_invoice_is_recorded(billing, seco
 def test_it_still_waits_when_it_is_paid_out_because_the_first_system_would_pay_it_too(billing, http, second):
     settle_credit(billing.engine, "S-1", CREDIT, Amount(20_00), "K-1", "paid out", billing.clock)
     assert transfer(billing, second.connector)
-    http.post("/transfers/retry", json={"credit": CREDIT})
+    http.post("/transfers/retry", json=DECISION)
     assert (transfer(billing, second.connector), any(second.amounts)) == (None, False)
 
 

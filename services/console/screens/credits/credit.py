@@ -23,7 +23,7 @@ from garant.client.billing.credits import (
     LedgerEntryResponse,
 )
 from garant.client.billing.portal import OwnEntry
-from garant.client.billing.transfers import RETRY_TRANSFERS
+from garant.client.billing.transfers import LEFT_BEHIND, RETRY_TRANSFERS
 from garant.client.status.account_month import GET_ACCOUNT_MONTH, AccountMonth
 from garant.client.status.locations import LIST_UNCONFIRMED_OUTAGES
 from garant.money import format_amount, parse_amount
@@ -111,6 +111,7 @@ def _render(request: RequestContext, record: CreditRecordResponse) -> Response:
     return request.render(
         "credit.html",
         history=_history(record),
+        is_left_behind=(record.transfer_problem or "").startswith(LEFT_BEHIND),
         today=request.today.isoformat(),
         granted_on=local_date(parse_instant(record.booked_at), request.zone),
         left=format_amount(parse_amount(record.open) + forfeited),
@@ -304,7 +305,9 @@ def undo_settlement(request: StaffRequest, credit: str) -> Response:
 @SCREEN.post("/{credit:path}/retry", Role.BILLING)
 def retry_transfer(request: StaffRequest, credit: str) -> Response:
     """Asks billing to retry the credit's transfer to the external billing system now."""
-    request.billing.call(RETRY_TRANSFERS, body={"credit": credit})
+    request.billing.call(
+        RETRY_TRANSFERS, body={"credit": credit, "to_new_system": "new" in request.form.values}
+    )
     return request.redirect(address_of(credit), request.locale.text("transfer_retried"))
 
 
