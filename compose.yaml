@@ -5,7 +5,7 @@
 # runs the demonstration. Settings go into a file .env beside this one:
 #
 #     GARANT_EMPTY=true            no demonstration, for your own customers
-#     GARANT_DOMAIN=example.com    the same in public, with TLS and sign-in by email
+#     GARANT_DOMAIN=example.com    the same in public, with TLS and passkeys
 
 name: garant
 

@@ -152,7 +152,7 @@ def align(service: Service, last_invoice: str | None) -> None:
     click.echo(align_database(connect_kafka(), service, last_invoice))
     (home_folder() / KNOWN_DATABASES / service).unlink(missing_ok=True)  # so that `garant backup` accepts it
     if service == "support":
-        _report("Sessions have ended, and staff get no emailed links: see Today, or `garant archive review`.")
+        _report("Sessions have ended, and passkeys and emailed links wait for `garant archive review`.")
 
 
 @archive.command()

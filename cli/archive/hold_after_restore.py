@@ -13,7 +13,10 @@ def hold_after_restore(dumped_at: int) -> str:
     the environment. Raises NotAligned and DatabaseUnusable."""
     home = HomeSettings().home
     pause_sign_in(home, dumped_at, others=("billing", "status"))
-    lines = ["Emailed sign-in links are paused, for customers too: see Today, or `garant archive review`."]
+    lines = [
+        "Passkeys and emailed sign-in links are paused, for customers too. Sign in with `garant staff link` "
+        "and see Today, or run `garant archive review`."
+    ]
     if hold_invoicing(home, dumped_at):
         lines.append(WAITING)
     return "\n".join(lines)

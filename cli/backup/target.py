@@ -27,7 +27,7 @@ from shared.security.private_files import make_private_folder, write_atomically
 _FSTAB, _MOUNTED = Path("/etc/fstab"), Path("/proc/self/mounts")
 LAST_DUMPS = ".last-dumps"
 _ON_OWN_DISK = ".backups-on-own-disk"
-"""The file that names the folder to which the hourly backups go, while that folder is on Garant's own disk."""
+"""The file that names the folder of the hourly backups, while that folder is on Garant's own disk."""
 _NETWORK_FILE_SYSTEM = re.compile(r"nfs\d?|cifs|smb3|ceph|glusterfs|lustre|afs|fuse(\..+)?")
 _RESERVE_BYTES = 2**30
 

@@ -14,7 +14,7 @@ from garant.choices import Role
 from garant.client import SUPPORT, send_request
 from garant.client.support import staff
 
-app = click.Group(help="Manage the staff who sign in to the console by email.")
+app = click.Group(help="Manage the staff who sign in with passkeys or links.")
 _ROLES = click.Choice([*map(str, Role), "all"])
 _person_argument = click.argument("person", type=SENDER, metavar="ADDRESS|ID")
 
@@ -22,7 +22,7 @@ _person_argument = click.argument("person", type=SENDER, metavar="ADDRESS|ID")
 @app.command("list")
 @json_option
 def list_staff(as_json: bool) -> None:
-    """List staff. Only those who are invited can sign in by a link."""
+    """List staff. Only those who are invited can sign in with a passkey or a link."""
     print_rows(SUPPORT.call(staff.LIST_STAFF), ("person", "name", "email", "roles", "invited"), as_json)
 
 
@@ -60,7 +60,9 @@ def _find(person: str) -> staff.StaffMember:
         one for one in SUPPORT.call(staff.LIST_STAFF) if one.person == person or one.email == person.lower()
     ]
     if not found:
-        raise click.ClickException("nobody has this address or ID: see `garant staff list`")
+        raise click.ClickException(
+            "nobody has this address or ID: see `garant staff list`, or add them with `garant staff invite`"
+        )
     return max(found, key=lambda one: one.invited)
 
 

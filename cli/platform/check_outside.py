@@ -6,8 +6,11 @@ from __future__ import annotations
 import os
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from functools import partial
+from ipaddress import ip_address
 from typing import NamedTuple
+from urllib.parse import urlsplit
 
 from cli.platform.check_settings import Secrets, ServiceInputs
 from garant.errors import OperatorError
@@ -92,6 +95,9 @@ def _diagnose_links(console: ConsoleSettings, services: Sequence[ServiceInputs])
     if not console.secure:
         advice = "sessions are not encrypted, and passkeys need https: set GARANT_CONSOLE_PUBLIC_URL to it."
         return [Diagnosis("warning", advice)]
+    with suppress(ValueError):
+        ip_address(urlsplit(console.url).hostname or "")
+        return [Diagnosis("warning", "passkeys need a host name: put one into GARANT_CONSOLE_PUBLIC_URL.")]
     if support and not support.smtp_host:
         return [Diagnosis("warning", "no link can be emailed: set GARANT_SUPPORT_SMTP_HOST.")]
     return [Diagnosis("ok", "it is on; `garant staff invite` adds the first person")]

@@ -68,7 +68,8 @@ def test_backups_begin_beside_the_data_and_move_to_a_bucket_without_a_flag(tmp_p
         update_settings_file(home / "garant.env", {"GARANT_BACKUP_PASSPHRASE": "several random words"})
         let_an_hour_pass()
         eventually(lambda: "Back up to another machine" not in web.get("/today").text)
-        assert (dump := dumps.read_index(bucket, *dumps.list_dumps(bucket))).is_all_encrypted
+        dump = dumps.read_index(bucket, *dumps.list_dumps(bucket))
+        assert dump.is_all_encrypted
         dumps.read_dump(bucket, dump, tmp_path / "opened", "several random words")
         assert len(dumps.list_dumps(local)) == 2
         assert "ok: backups" in garant("platform", "check")

@@ -253,7 +253,9 @@ def test_an_admin_replaces_lost_passkeys_on_record(new_device, eve, engine):
     lost = new_device(person, "Phone")
     lost.use_passkey()
     assert "Passkeys: Phone" in admin.get("/people").text
+    kept = LINK_SECRET.search(SUPPORT.call(staff.MAKE_STAFF_LINK, person).url)  # by whoever has the phone
     admin.submit("/people", person=person, remove_passkeys="yes")
+    assert lost.use_link(kept[0]).status_code == 410
     assert (admin.access, lost.access, lost.use_passkey().status_code) == ("full", "none", 403)
     first, second = (
         LINK_SECRET.search(admin.submit("/people", person=person, link="yes").text) for _ in "12"

@@ -92,10 +92,10 @@ class Installation:
         assert status == 0, output
         return output
 
-    def refusal(self, *arguments: str) -> str:
+    def refusal(self, *arguments: str, expected: int = 1) -> str:
         """The message with which a command fails."""
         status, output = self._run_garant(arguments)
-        assert status == 1, output
+        assert status == expected, output
         return output
 
     def dump(self, *names: str) -> None:

@@ -83,7 +83,7 @@ def test_status_keeps_its_page_while_it_waits_and_gets_activity_and_keys_back(it
     assert "Trouble" in ask(it, "status_public", "/en/").text
     assert ask(it, "status_public", "/keys.pem").text == key["pem"]
     assert "garant archive align status" in it.refusal("evidence", "keys", "replace")
-    assert "`garant restore --only status`" in it.refusal("verify")
+    assert "`garant restore --only status`" in it.refusal("verify", expected=2)
     assert "`garant restore --only status`" in it.garant("archive", "review")
     with closing(sqlite3.connect(it.home / "status.db")) as database:
         assert database.execute("SELECT * FROM signing_keys").fetchall() == []

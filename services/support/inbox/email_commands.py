@@ -84,7 +84,7 @@ def release_email(
     if row.state not in RELEASABLE:
         states = ", ".join(RELEASABLE)
         raise InvalidRequest(f"email {message} is {row.state}; only these can be released: {states}")
-    sender = (row.sender or "").lower()
+    sender, settings = (row.sender or "").lower(), without_removed_staff(connection, settings)
     # Our own address is the sender of web forms, too, and earlier releases stored it for our Google group.
     is_by_staff = sender in settings.staff
     if not is_by_staff and is_staff(sender, settings):
@@ -278,7 +278,7 @@ def _release_as_authenticated(
         domain_accounts=find_domain_accounts(connection, received) if contact is None else (),
     )
     as_written = replace(email, parsed=replace(email.parsed, automatic=received.parsed.automatic))
-    decision = classify_email(email, context, without_removed_staff(connection, settings))
+    decision = classify_email(email, context, settings)
     decision = route_urgent_reply(connection, settings, as_written, row.message, context, decision)
     if decision.state in ("quarantined", "automatic") and decision.ticket is None:
         raise InvalidRequest(f"nothing follows from email {row.message}: {decision.reason}")

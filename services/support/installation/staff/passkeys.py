@@ -26,7 +26,7 @@ from services.support.installation.backups.review import are_links_paused
 from services.support.installation.sign_in import sessions
 from services.support.installation.sign_in.links import digest_of
 from services.support.installation.staff.staff_access import get_invited, open_session
-from services.support.tables import staff_passkeys, staff_sessions
+from services.support.tables import staff_links, staff_passkeys, staff_sessions
 from shared.database import insert_missing, lock_name
 from shared.requests.support.staff import NewPasskey, PasskeyRemoval, PasskeyUse
 
@@ -127,13 +127,15 @@ def add_passkey(connection: Connection, url: str, person: str, new: NewPasskey, 
 
 def remove_passkeys(connection: Connection, person: str, removal: PasskeyRemoval) -> None:
     """Removes one passkey or all, and ends the person's sessions however they began: a lost device may also
-    hold the session in which its passkey was created. Raises NotFound if there is nothing to remove."""
+    hold the session in which its passkey was created, or have made a link. Raises NotFound if there is
+    nothing to remove."""
     lock_name(connection, "staff")
     chosen = {"passkey": removal.passkey} if removal.passkey else {}
     if not connection.execute(delete(staff_passkeys).filter_by(person=person, **chosen)).rowcount:
         raise NotFound("this person has no such passkey")
     others = staff_sessions.c.digest != digest_of(removal.kept_session)
     connection.execute(delete(staff_sessions).filter_by(person=person).where(others))
+    connection.execute(delete(staff_links).filter_by(person=person, browser_digest=None))
 
 
 def begin_sign_in(url: str, now: int) -> PasskeyOptions:
