@@ -19,9 +19,9 @@ def wait_if_left_behind(engine: Engine, transfer: Row[Any], system: str | None, 
     if transfer.system in (None, NO_CONNECTOR, system) or not (transfer.written or transfer.unanswered):
         return False
     problem = (
-        f"{LEFT_BEHIND}it was sent to {transfer.system} as {transfer.reference}. If it is on an invoice there, "
-        "record that deduction. Otherwise delete its line there. Then send what is open to the new system: "
-        f"`garant credit retry {transfer.credit} --to-new-system`"
+        f"{LEFT_BEHIND}it was sent to {transfer.system} as {transfer.reference}. If it is on an invoice "
+        "there, record that deduction. Otherwise delete its line there. Then send what is open to the new "
+        f"system: `garant credit retry {transfer.credit} --to-new-system`"
     )
     is_unchanged = _transfer.number == transfer.number, _transfer.system == transfer.system
     update_transfers(engine, *is_unchanged, problem=problem, next_attempt_at=now + CHECK_EVERY_MS)
