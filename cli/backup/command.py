@@ -26,7 +26,7 @@ from cli.backup.pace import read_pace, record_pace
 from cli.backup.restore import restore_installation, restore_one_database
 from cli.backup.settings import BackupSettings, find_local_folder
 from cli.backup.target import (
-    SpaceShort,
+    BackupRefused,
     check_databases,
     check_space,
     check_target,
@@ -72,7 +72,7 @@ def backup(target: str | None, new_archive: bool = False, scheduled: bool = Fals
     try:
         report = _back_up(target, new_archive, scheduled)
     except Exception as error:
-        report_failure(error)
+        report_failure(error, is_lasting=isinstance(error, BackupRefused) and target is None)
         raise
     if (pace := read_pace(home_folder())).every_hours > 1:
         click.echo(pace.describe())
@@ -83,12 +83,12 @@ def _raise_stopped(*_: object) -> None:
     raise OperatorError("The backup was stopped, by a shutdown or a time limit. Run `garant backup` again.")
 
 
-def report_failure(error: Exception) -> None:
+def report_failure(error: Exception, *, is_lasting: bool = False) -> None:
     """Reports a failed backup to support. An unexpected error's text is withheld, as it might quote data."""
     is_expected = isinstance(error, OperatorError | click.UsageError | OSError)
     unexpected = f"An unexpected {type(error).__name__} occurred. Run `garant backup` to see the details."
     reason = str(error)[:1_000] if is_expected else unexpected
-    _tell_support(REPORT_BACKUP_FAILURE, {"reason": reason, "is_lasting": isinstance(error, SpaceShort)})
+    _tell_support(REPORT_BACKUP_FAILURE, {"reason": reason, "is_lasting": is_lasting})
 
 
 def _tell_support(endpoint: Endpoint[None], body: dict[str, str | int]) -> None:
@@ -101,12 +101,12 @@ def _tell_support(endpoint: Endpoint[None], body: dict[str, str | int]) -> None:
 def _back_up(target: str | None, new_archive: bool, scheduled: bool) -> dict[str, str | int]:
     """Makes a backup. Returns its place and encryption for support, unless it went to a one-off target."""
     home, settings = home_folder().absolute(), BackupSettings()
-    target = settings.target if target is None else target
+    target = settings.usual_target if target is None else target
     passphrase, urls = settings.read_passphrase(), databases.find_urls(home)
     if (home / "kafka").exists() and not (read_run(home) or os.environ.get("GARANT_KAFKA_BOOTSTRAP")):
         raise OperatorError(f"Garant is not running in {home}. Start it, or only `garant run kafka`.")
     with _open(target, home) as (storage, folder), record_pace(home):
-        is_default, leaves_disk = target == settings.target, is_off_own_disk(storage, home)
+        is_default, leaves_disk = target == settings.usual_target, is_off_own_disk(storage, home)
         check_target(storage, home, is_default=is_default, new_archive=new_archive)
         identities = {config.name: databases.read_identity(url, config) for config, url in urls.items()}
         check_databases(home, identities, new_archive=new_archive)
@@ -172,7 +172,7 @@ def _read_name(file: Path) -> str:
 
 
 @click.command()
-@click.argument("target", default=lambda: BackupSettings().target)
+@click.argument("target", default=lambda: BackupSettings().usual_target)
 @click.option("--dump", "name", metavar="NAME", help="The dump to restore. Default: the newest.")
 @click.option(
     "--without-secrets",

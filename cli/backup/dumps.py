@@ -113,7 +113,8 @@ def read_dump(storage: Storage, dump: Dump, folder: Path, passphrase: str) -> No
                 stream.writelines(plain)
         except InvalidTag:
             raise OperatorError(
-                f"Wrong passphrase for dump {dump.name}, or somebody has altered it. Nothing was restored."
+                f"Wrong passphrase for dump {dump.name}, or somebody has altered it. A dump needs the "
+                "passphrase that was set when it was made. Nothing was restored."
             ) from None
 
 

@@ -5,9 +5,8 @@ from __future__ import annotations
 from pathlib import Path
 
 from cli.backup.dumps import Dump
-from cli.backup.target import LAST_DUMPS
+from cli.backup.target import LAST_DUMPS, BackupRefused
 from garant.client.support.backups import Encryption
-from garant.errors import OperatorError
 from shared.security import backup_passphrase
 
 PLAIN_TEXT_ADVICE = (
@@ -21,7 +20,7 @@ def choose_encryption(
 ) -> Encryption:
     """Returns what the next dump encrypts. `last` is the target's newest dump, if any.
 
-    Raises OperatorError if there is no passphrase for a bucket or another disk (`leaves_disk`),
+    Raises BackupRefused if there is no passphrase for a bucket or another disk (`leaves_disk`),
     unless the operator `accepts_none` or the backups there have not been encrypted so far.
     """
     if not backup_passphrase.is_confirmed(home):
@@ -34,5 +33,5 @@ def choose_encryption(
     if passphrase:
         return "all"
     if leaves_disk and not accepts_none and (last is None or last.is_all_encrypted):
-        raise OperatorError(f"This backup would leave Garant's disk unencrypted. {PLAIN_TEXT_ADVICE}")
+        raise BackupRefused(f"This backup would leave Garant's disk unencrypted. {PLAIN_TEXT_ADVICE}")
     return "declined" if accepts_none else "none"

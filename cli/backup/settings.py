@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from pydantic import Field, PositiveInt, SecretStr
+from pydantic import PositiveInt, SecretStr
 
 from garant.home import home_folder
 from shared.settings import Settings, SettingsInvalid
@@ -17,12 +17,17 @@ def find_local_folder() -> Path:
 
 
 class BackupSettings(Settings, env_prefix="GARANT_BACKUP_", env_ignore_empty=True):
-    target: str = Field(default_factory=lambda: str(find_local_folder()))
+    target: str = ""
     keep: PositiveInt = 14
     unencrypted: bool = False
     """Accepts backups to another machine without a passphrase."""
     passphrase: SecretStr = SecretStr("")
     passphrase_file: Path | None = None
+
+    @property
+    def usual_target(self) -> str:
+        """Where the hourly backups go."""
+        return self.target or str(find_local_folder())
 
     def read_passphrase(self) -> str:
         text, file = self.passphrase.get_secret_value().strip(), self.passphrase_file

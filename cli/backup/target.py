@@ -32,8 +32,8 @@ _NETWORK_FILE_SYSTEM = re.compile(r"nfs\d?|cifs|smb3|ceph|glusterfs|lustre|afs|f
 _RESERVE_BYTES = 2**30
 
 
-class SpaceShort(OperatorError):
-    """A backup was skipped, because it might fill the disk on which Garant runs."""
+class BackupRefused(OperatorError):
+    """A backup was not made, and the next one will not be either until somebody removes the cause."""
 
 
 def open_target(target: str, home: Path) -> Storage:
@@ -93,14 +93,14 @@ def copy_own_archive(storage: Storage, home: Path) -> str:
 
 
 def check_space(storage: Storage, home: Path, database_bytes: int) -> None:
-    """Raises SpaceShort if a backup to the folder beside the data might leave less than 1 GiB for Garant."""
+    """Raises BackupRefused if a backup to the folder beside the data might leave less than 1 GiB free."""
     if storage.location != str(find_local_folder()):
         return
     needed = 3 * database_bytes + _RESERVE_BYTES  # the unpacked dump, its VACUUM, and the packed dump
     if storage.read(MANIFEST) is None:  # the first archive is smaller than Kafka's own files
         needed += sum(one.stat().st_size for one in home.glob("kafka/**/*.log"))
     if (free := shutil.disk_usage(home).free) < needed:
-        raise SpaceShort(
+        raise BackupRefused(
             f"The backup was skipped, so that it does not fill Garant's disk: it needs {needed / 1e9:.1f} "
             f"GB, and {free / 1e9:.1f} GB are free. Make room, or set GARANT_BACKUP_TARGET to another disk."
         )
@@ -133,7 +133,7 @@ def check_target(storage: Storage, home: Path, *, is_default: bool, new_archive:
         with suppress(OperatorError):  # only the support service knows of backups by release 0.3.0
             is_missing = is_missing or SUPPORT.call(GET_BACKUPS).backed_up_at is not None
     if is_missing:
-        raise OperatorError(
+        raise BackupRefused(
             f"{storage.location} does not have this installation's last backup. Mount its disk or share, or "
             "correct the target. To begin anew there on purpose, run `garant backup` once with --new-archive."
         )
@@ -145,7 +145,7 @@ def check_databases(home: Path, identities: Mapping[str, str], *, new_archive: b
     for name, identity in identities.items():
         file = home / KNOWN_DATABASES / name
         if file.exists() and file.read_text() not in ("", identity) and not new_archive:
-            raise OperatorError(
+            raise BackupRefused(
                 f"The {name} database is new: the one that was backed up before is gone. Stop Garant, move "
                 f"the new one away, and run `garant restore --only {name}`. To keep the new one instead, run "
                 "`garant backup` once with --new-archive."

@@ -6,10 +6,11 @@ from __future__ import annotations
 import shutil
 import sys
 import time
+from contextlib import suppress
 from pathlib import Path
 
 from cli.local.supervisor import Program, Supervisor
-from shared.runtime.settings_file import blank_loaded_settings
+from shared.runtime.settings_file import SETTINGS_FILE, blank_loaded_settings
 
 _HOUR_S, _NAME, _STARTED = 3_600, "backup", ".backup-started"
 
@@ -30,6 +31,14 @@ def start_due_backup(supervisor: Supervisor, home: Path) -> None:
         # The backup reads garant.env itself, so that a new target or passphrase applies without a restart.
         env = blank_loaded_settings() | {"GARANT_HOME": str(home)}
         supervisor.start([Program(_NAME, command, once=True)], env)
+
+
+def forget_outdated_backup(home: Path) -> None:
+    """Makes a backup due at once if the settings were edited since the last one, so that a new target is
+    tried at Garant's start, while somebody is watching."""
+    with suppress(FileNotFoundError):
+        if (home / SETTINGS_FILE).stat().st_mtime > (home / _STARTED).stat().st_mtime:
+            (home / _STARTED).unlink()
 
 
 def forget_running_backup(supervisor: Supervisor, home: Path) -> None:

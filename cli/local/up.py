@@ -33,7 +33,7 @@ from cli.local.empty.installation import (
     mark_empty,
     refuse_home,
 )
-from cli.local.hourly_backup import forget_running_backup, start_due_backup
+from cli.local.hourly_backup import forget_outdated_backup, forget_running_backup, start_due_backup
 from cli.local.local_kafka import (
     FEW_CLIENTS,
     SMALL_AT_REST,
@@ -143,6 +143,7 @@ def up(empty: bool = False) -> None:
         heading = (
             f"[b]{_word('preparing')}[/]  {_address('CONSOLE', settings.console_port)}/" if is_new else ""
         )
+        forget_outdated_backup(home)
         backs_up = not (settings.backup_apart or (is_demo and not os.environ.get("GARANT_BACKUP_TARGET")))
         _wait_until_ready(supervisor, kafka, home, console, heading, backs_up=backs_up)
         if is_new:

@@ -43,5 +43,5 @@ def align_stopped(home: Path) -> list[str]:
         note_lost_activity(connection, wall_clock())
     return [
         "The status service copies its activity and public keys from Kafka when it starts.",
-        "The review will list its open incidents.",
+        "Incidents and subscribers that its database lacks are lost. The review on Today says what to check.",
     ]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from itertools import accumulate
 from pathlib import Path
 from types import SimpleNamespace
@@ -12,7 +13,12 @@ from hypothesis import strategies as st
 
 from cli.backup.dumps import choose_kept
 from cli.backup.pace import Pace, read_pace, record_pace
-from cli.local.hourly_backup import forget_running_backup, is_backup_due, start_due_backup
+from cli.local.hourly_backup import (
+    forget_outdated_backup,
+    forget_running_backup,
+    is_backup_due,
+    start_due_backup,
+)
 
 HOUR_S = 3_600
 GAPS_IN_HOURS = st.lists(st.sampled_from([1, 1, 1, 1, 5, 23, 24, 25, 200]), min_size=1, max_size=80)
@@ -97,3 +103,13 @@ def test_only_a_backup_that_a_shutdown_interrupts_is_repeated_at_the_next_start(
     forget_running_backup(supervisor, tmp_path)
     start_due_backup(supervisor, tmp_path)
     assert running == []
+
+
+@pytest.mark.parametrize(("edited_s", "is_due"), [(None, False), (99, False), (101, True)])
+def test_a_start_with_edited_settings_backs_up_at_once(tmp_path: Path, edited_s, is_due: bool) -> None:
+    for name, at_s in ((".backup-started", 100), ("garant.env", edited_s)):
+        if at_s:
+            (tmp_path / name).touch()
+            os.utime(tmp_path / name, (at_s, at_s))
+    forget_outdated_backup(tmp_path)
+    assert (tmp_path / ".backup-started").exists() != is_due
