@@ -22,7 +22,7 @@ _person_argument = click.argument("person", type=SENDER, metavar="ADDRESS|ID")
 @app.command("list")
 @json_option
 def list_staff(as_json: bool) -> None:
-    """List staff. Only those who are invited can sign in with a passkey or a link."""
+    """List staff, and who of them is invited to sign in."""
     print_rows(SUPPORT.call(staff.LIST_STAFF), ("person", "name", "email", "roles", "invited"), as_json)
 
 
@@ -40,14 +40,14 @@ def invite(address: str, roles: tuple[str, ...], name: str) -> None:
 @app.command()
 @_person_argument
 def link(person: str) -> None:
-    """Print a link that opens a full session, in which the person can create a passkey."""
+    """Print a link for a full session, and for creating a passkey."""
     _print_link(_find(person).person)
 
 
 @app.command()
 @_person_argument
 def remove(person: str) -> None:
-    """Remove somebody, even the last admin, with their passkeys and sessions."""
+    """Remove somebody, even the last admin, and end their access."""
     member = _find(person)
     SUPPORT.call(staff.REMOVE_STAFF_MEMBER, member.person, body={"force": True})
     click.echo(

@@ -54,7 +54,7 @@ def answers():
         subscription-names conditions disagreements open-items item-settlements"""
     return {
         **{path: [] for path in empty.split()},
-        **dict.fromkeys(("setup", "seller", "overview", "invoice-hold", "measuring-problems")),
+        **dict.fromkeys(("setup", "backups", "seller", "overview", "invoice-hold", "measuring-problems")),
         **{f"accounts/{{account}}/{path}": [] for path in ("early-claims", "quotas")},
         **{f"accounts/{{account}}/{path}": None for path in ("credit-reviews", "domains")},
         "ready": {"wrong": []},
