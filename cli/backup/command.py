@@ -152,7 +152,7 @@ def _back_up(target: str | None, new_archive: bool, scheduled: bool) -> dict[str
         if is_default:
             note_place(storage, home)
     if copied and is_default:
-        click.echo(f"The archive was copied from {copied}. You can delete that folder's content.")
+        click.echo(f"The archive was copied from {copied}, which is now needed only for its older dumps.")
     if encryption == "secrets":
         click.echo("Only the secrets are encrypted, until an admin types the passphrase again: see Today.")
     elif dump.secrets:
