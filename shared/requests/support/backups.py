@@ -1,4 +1,4 @@
-"""The body with which a service tells support that its database was restored."""
+"""The bodies with which a service reports its restored database, and an admin the backups' passphrase."""
 
 from __future__ import annotations
 
@@ -16,3 +16,7 @@ class RestoreReport(RequestBody):
     is_kafka_intact: bool = Field(
         default=False, description="Whether Kafka still had the service's list of leavers"
     )
+
+
+class TypedPassphrase(RequestBody):
+    passphrase: str = Field(max_length=1_000, repr=False)

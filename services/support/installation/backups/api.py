@@ -20,7 +20,7 @@ from services.support.installation.backups.review import (
 from services.support.tables import backup_failures, counters
 from shared.database import Clock, read_transaction, upsert, upsert_all, write_transaction
 from shared.database.outbox_restore import read_counter
-from shared.requests.support.backups import RestoreReport
+from shared.requests.support.backups import RestoreReport, TypedPassphrase
 from shared.security import backup_passphrase
 from shared.web.api import Text
 
@@ -73,11 +73,11 @@ def backup_routes(engine: Engine, clock: Clock) -> APIRouter:
                 upsert(connection, counters, {"name": LASTING_FAILURE_AT, "last": now})
 
     @routes.post("/backups/passphrase", status_code=204, response_class=Response)
-    def confirm_passphrase(passphrase: Annotated[Text, Body(embed=True)]) -> None:
+    def confirm_passphrase(body: TypedPassphrase) -> None:
         """Type the backups' passphrase again, so that it encrypts whole dumps from the next backup on."""
         if not backup_passphrase.is_confirmation_awaited(home := home_folder()):
             raise Conflict("no backup waits for its passphrase")
-        if not backup_passphrase.is_awaited_passphrase(home, passphrase):
+        if not backup_passphrase.is_awaited_passphrase(home, body.passphrase):
             raise InvalidRequest("this is not the passphrase of the backups")
         backup_passphrase.confirm(home)
 
