@@ -56,7 +56,8 @@ PROBE_RESULTS = Topic(
 )
 PROBE_TARGETS = Topic(
     "probe.targets",
-    "Staff's targets, locations and reference hosts. A record without a value removes what its key names.",
+    "Staff's targets, locations and reference hosts. A record without a value removes what its key names, "
+    "unless that key begins with signing-key/.",
     "target",
     Spread.ONE,
     (events.TargetConfigured, events.LocationConfigured, events.ReferenceHostsConfigured),

@@ -38,7 +38,7 @@ channels:
   probe.targets:
     address: probe.targets
     description: 'Staff''s targets, locations and reference hosts. A record without a value removes what its key
-      names. Key: target; one partition. Kept for ever.'
+      names, unless that key begins with signing-key/. Key: target; one partition. Kept for ever.'
     messages:
       TargetConfigured:
         $ref: '#/components/messages/TargetConfigured'

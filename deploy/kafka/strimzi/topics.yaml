@@ -32,7 +32,7 @@ metadata:
     app.kubernetes.io/part-of: garant
   annotations:
     garant.ch/what: Staff's targets, locations and reference hosts. A record without a value removes what its key
-      names.
+      names, unless that key begins with signing-key/.
     garant.ch/key: target
 spec:
   topicName: probe.targets
