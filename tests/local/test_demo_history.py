@@ -179,7 +179,7 @@ def _check_against_asyncapi(kafka: KafkaSettings) -> None:
         types = _types(described, topic.name)
         for record in islice(read_topic(kafka, topic), MOST_RECORDS):
             service, type_name = record.headers["ce_source"].split("/")[2], record.headers["ce_type"]
-            is_key = record.value is None and record.key.startswith(b"signing-key/")  # in the topic's text
+            is_key = not record.value and record.key.startswith(b"signing-key/")  # in the topic's text
             assert is_key or type_name in types, f"{type_name} on {topic.name} is not in the document"
             assert service == "demo" or (topic.name, service) in senders, f"{service} writes {topic.name}"
             seen.add(topic.name)
