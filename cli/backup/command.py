@@ -24,7 +24,7 @@ from cli.backup import databases, dumps, home_files
 from cli.backup.encryption import choose_encryption
 from cli.backup.pace import read_pace, record_pace
 from cli.backup.restore import restore_installation, restore_one_database
-from cli.backup.settings import BackupSettings, find_local_folder
+from cli.backup.settings import BackupSettings, is_local_folder
 from cli.backup.target import (
     BackupRefused,
     check_databases,
@@ -127,14 +127,15 @@ def _back_up(target: str | None, new_archive: bool, scheduled: bool) -> dict[str
         encryption = choose_encryption(home, passphrase, last, leaves_disk, accepts_none=settings.unencrypted)
         dump.is_all_encrypted = encryption == "all"
         dumps.prune_dumps(storage, dump.name, settings.keep, hourly)  # frees space on a full target
-        check_space(storage, home, sum(databases.read_size(url, config) for config, url in urls.items()))
+        if is_local := is_local_folder(storage.location):
+            check_space(storage, home, sum(databases.read_size(url, config) for config, url in urls.items()))
         copied = "" if new_archive else copy_own_archive(storage, home)
         for config, url in urls.items():  # first: dumps must not be newer than the archive
             databases.copy_database(url, file := folder / f"{config.name}.db", config)
             dump.secrets += databases.split_secrets(file, folder / dumps.SECRETS / file.name)
         dump.secrets += home_files.collect_files(home, folder / "home", folder / dumps.SECRETS / "home")
         # The folder beside the data is as private as the secrets' own files, so it keeps them.
-        if dump.is_all_encrypted or (not passphrase and storage.location == str(find_local_folder())):
+        if dump.is_all_encrypted or (is_local and not passphrase):
             dump.secrets = []
         elif not passphrase:
             shutil.rmtree(folder / dumps.SECRETS)

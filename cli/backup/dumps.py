@@ -19,7 +19,7 @@ from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 from msgspec import DecodeError, Struct, json
 
 from cli.archive.storage import ArchiveDamaged, Storage
-from cli.backup.settings import find_local_folder
+from cli.backup.settings import is_local_folder
 from garant.errors import OperatorError
 from shared.security.backup_passphrase import derive_key
 
@@ -154,7 +154,7 @@ def choose_kept(names: Sequence[str], keep: int, hourly: Collection[str], is_loc
 def prune_dumps(storage: Storage, newest: str, keep: int, hourly: Collection[str] = ()) -> None:
     """Deletes the dumps older than `newest`, except for the complete dumps that `choose_kept` selects."""
     names = [name for name in list_dumps(storage) if name <= newest]
-    kept = choose_kept(names, keep, hourly, is_local=storage.location == str(find_local_folder()))
+    kept = choose_kept(names, keep, hourly, is_local=is_local_folder(storage.location))
     for path in sorted(storage.list_files(), key=lambda path: not path.endswith(".index")):  # indexes first
         if (match := _PATH.fullmatch(path)) and match["name"] < newest and match["name"] not in kept:
             storage.delete(path)

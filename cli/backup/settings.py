@@ -16,6 +16,10 @@ def find_local_folder() -> Path:
     return (home_folder() / "local-backups").resolve()
 
 
+def is_local_folder(location: str) -> bool:
+    return location == str(find_local_folder())
+
+
 class BackupSettings(Settings, env_prefix="GARANT_BACKUP_", env_ignore_empty=True):
     target: str = ""
     keep: PositiveInt = 14

@@ -16,7 +16,7 @@ import click
 from cli.archive.manifest import MANIFEST, find_manifest
 from cli.archive.storage import ArchiveDamaged, Storage
 from cli.backup.dumps import list_dumps
-from cli.backup.settings import find_local_folder
+from cli.backup.settings import is_local_folder
 from cli.local.run_state import KNOWN_DATABASES
 from cli.local.settings import ImageSettings
 from garant.client import SUPPORT
@@ -93,9 +93,8 @@ def copy_own_archive(storage: Storage, home: Path) -> str:
 
 
 def check_space(storage: Storage, home: Path, database_bytes: int) -> None:
-    """Raises BackupRefused if a backup to the folder beside the data might leave less than 1 GiB free."""
-    if storage.location != str(find_local_folder()):
-        return
+    """Raises BackupRefused if a backup to `storage`, the folder beside the data, might leave less than 1 GiB
+    free."""
     needed = 3 * database_bytes + _RESERVE_BYTES  # the unpacked dump, its VACUUM, and the packed dump
     if storage.read(MANIFEST) is None:  # the first archive is smaller than Kafka's own files
         needed += sum(one.stat().st_size for one in home.glob("kafka/**/*.log"))
@@ -122,9 +121,10 @@ def check_target(storage: Storage, home: Path, *, is_default: bool, new_archive:
         for point in _read_mounts(_FSTAB).keys() - _read_mounts(_MOUNTED).keys():
             if Path(storage.location).is_relative_to(point):
                 raise OperatorError(f"{point} is in {_FSTAB}, but is not mounted. Run `mount {point}`.")
-    own, local = _read_own_place(home), str(find_local_folder())
-    is_move = own == local or (bool(own) and is_off_own_disk(storage, home))
-    if new_archive or storage.location == local or (is_move and storage.location == own):  # a new mount
+    own = _read_own_place(home)
+    is_move = is_local_folder(own) or (bool(own) and is_off_own_disk(storage, home))
+    is_new_mount = is_move and storage.location == own
+    if new_archive or is_local_folder(storage.location) or is_new_mount:
         return
     file, newest = last_dump_file(storage, home), max(list_dumps(storage), default="")
     is_missing = file.exists() and newest < file.read_text()
