@@ -3,6 +3,7 @@ are slow, and reports its failures. The support service notices a missing backup
 
 from __future__ import annotations
 
+import os
 import shutil
 import sys
 import time
@@ -22,10 +23,11 @@ def is_backup_due(started_s: float, now_s: float) -> bool:
 
 def start_due_backup(supervisor: Supervisor, home: Path) -> None:
     """Starts a backup, unless one is running or has started within the last hour."""
-    started = home / _STARTED
-    is_due = not started.exists() or is_backup_due(started.stat().st_mtime, time.time())
+    started, now_s = home / _STARTED, time.time()
+    is_due = not started.exists() or is_backup_due(started.stat().st_mtime, now_s)
     if is_due and not _is_running(supervisor):
         started.touch()
+        os.utime(started, (now_s, now_s))  # a network file system would stamp it by its own clock
         limit = ("timeout", "20h") if shutil.which("timeout") else ()
         command = (*limit, "nice", sys.executable, "-P", "-m", "garant", "backup", "--scheduled")
         # The backup reads garant.env itself, so that a new target or passphrase applies without a restart.

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import time
 from itertools import accumulate
 from pathlib import Path
 from types import SimpleNamespace
@@ -89,7 +90,12 @@ def test_garant_up_starts_a_backup_once_an_hour(waited_s: int, is_due: bool) -> 
     assert is_backup_due(100 * HOUR_S, 100 * HOUR_S + waited_s) == is_due
 
 
-def test_only_a_backup_that_a_shutdown_interrupts_is_repeated_at_the_next_start(tmp_path: Path) -> None:
+@pytest.mark.parametrize("ahead_of_the_disk_s", [0, -600, 2 * HOUR_S])
+def test_only_a_backup_that_a_shutdown_interrupts_is_repeated_at_the_next_start(
+    tmp_path: Path, monkeypatch, ahead_of_the_disk_s: int
+) -> None:
+    clock = SimpleNamespace(time=lambda: time.time() + ahead_of_the_disk_s)
+    monkeypatch.setattr("cli.local.hourly_backup.time", clock)
     running: list[object] = []
     supervisor = SimpleNamespace(components=lambda: running, start=lambda new, _: running.extend(new))
     for _ in range(2):
