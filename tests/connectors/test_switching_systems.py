@@ -96,7 +96,7 @@ def test_a_credit_that_was_left_behind_in_the_earlier_system_is_named(
         environment.delenv("GARANT_BILLING_STRIPE_KEY")
         assert "stripe may still deduct" in check_deductions(billing.engine, "garant").unchecked[0]
     transfer(billing, sheet.connector)
-    http.post("/transfers/retry", json={"credit": CREDIT})
+    http.post("/transfers/retry", json={"credit": CREDIT, "to_new_system": True})
     sheet.issue_invoice("2026-01-15")
     assert found("csv") == stranded
     stripe.stored["invoiceitems"].clear()

@@ -47,7 +47,7 @@ from services.billing.transfers.connectors.connector import (
     SystemUnreachable,
 )
 from services.billing.transfers.connectors.upserting import Upserting
-from services.billing.transfers.left_behind import wait_if_left_behind
+from services.billing.transfers.left_behind import mark_left_behind, wait_if_left_behind
 from services.billing.transfers.payouts import amount_to_book, check_payout
 from services.billing.transfers.schedule import (
     ASKED_FOR,
@@ -204,8 +204,9 @@ def transfer_credits(
 ) -> None:
     """Sends the due transfers to the external billing system, and books what it has deducted. Stops early if
     the system is unreachable. Calls `beat` before each credit, for the liveness check."""
-    c = credit_transfers.c
+    c, system = credit_transfers.c, getattr(connector, "name", None)
     wake_transfers(engine, connector, clock())
+    mark_left_behind(engine, system, clock())
     if isinstance(connector, Upserting):
         _remove_settled(engine, connector, zone, clock, beat)
     with read_transaction(engine) as connection:
@@ -214,7 +215,7 @@ def transfer_credits(
     for transfer in _each_locked(engine, (one for one in transfers if one.reference not in failed), clock):
         beat()
         with setting_aside(_QUEUE, transfer.reference):
-            if wait_if_left_behind(engine, transfer, getattr(connector, "name", None), clock()):
+            if wait_if_left_behind(engine, transfer, system, clock()):
                 continue
             now = clock()
             line, ends_at = credit_line(engine, transfer, zone, now)

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from typing import Any
 
-from sqlalchemy import Engine, Row
+from sqlalchemy import Engine, Row, func, select
 
 from garant.client.billing.transfers import LEFT_BEHIND
 from services.billing.tables import credit_transfers
 from services.billing.transfers.schedule import CHECK_EVERY_MS, update_transfers
 from services.billing.transfers.store import NO_CONNECTOR
+from shared.database import read_transaction
 
 _transfer = credit_transfers.c
 
@@ -26,6 +27,21 @@ def wait_if_left_behind(engine: Engine, transfer: Row[Any], system: str | None, 
     is_unchanged = _transfer.number == transfer.number, _transfer.system == transfer.system
     update_transfers(engine, *is_unchanged, problem=problem, next_attempt_at=now + CHECK_EVERY_MS)
     return True
+
+
+def mark_left_behind(engine: Engine, system: str | None, now: int) -> None:
+    """Gives each transfer that another system has its problem, without waiting for the transfer's turn. Staff
+    then see them all right after a switch, even while `system` is unreachable."""
+    is_unmarked = ~func.coalesce(_transfer.problem, "").startswith(LEFT_BEHIND)
+    elsewhere = select(credit_transfers).where(
+        _transfer.next_attempt_at.is_not(None),
+        _transfer.system.not_in((NO_CONNECTOR, system or NO_CONNECTOR)),
+        is_unmarked | (_transfer.next_attempt_at <= now),
+    )
+    with read_transaction(engine) as connection:
+        transfers = connection.execute(elsewhere).all()
+    for transfer in transfers:
+        wait_if_left_behind(engine, transfer, system, now)
 
 
 def release_left_behind(engine: Engine, credit: str) -> None:

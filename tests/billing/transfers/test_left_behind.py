@@ -7,6 +7,7 @@ from garant.money import Amount
 from services.billing.invoices.settlements import settle_credit
 from services.billing.tables import credit_transfers
 from services.billing.transfers.connectors.upserting import Upserting
+from services.billing.transfers.jobs import transfer_credits
 from services.billing.transfers.store import list_transfers
 from shared.database import write_transaction
 from tests.billing.helper import CREDIT, ON_BOTH, credit
@@ -64,6 +65,15 @@ def test_it_goes_to_the_second_system_only_once_a_person_retries_that_credit(bil
     for _ in range(2):
         assert http.post("/transfers/retry", json=DECISION).json() == {"transfers": 1}
         assert (transfer(billing, second.connector), second.amounts) == (None, [20_00])
+
+
+@ON_BOTH
+@pytest.mark.parametrize("problem", [None, "the first system did not answer"])
+def test_it_shows_its_problem_before_its_next_check_is_due(billing, http, second, problem):
+    change_transfer(billing, next_attempt_at=billing.clock() + 60_000, problem=problem)
+    transfer_credits(billing.engine, second.connector, "UTC", billing.clock)
+    (waiting,) = http.get("/transfers").json()
+    assert "--to-new-system" in waiting["problem"]
 
 
 def test_it_is_never_sent_if_the_first_systems_invoice_is_recorded(billing, second):
