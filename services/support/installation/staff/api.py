@@ -131,7 +131,7 @@ def staff_access_routes(engine: Engine, settings: SupportSettings, clock: Clock)
 
     @routes.post("/{person:path}/remove-passkeys", status_code=204, response_class=Response)
     def remove_passkeys(person: StaffPath, body: bodies.PasskeyRemoval) -> None:
-        """Remove one of a person's passkeys, or all, and end the person's sessions."""
+        """Remove one of a person's passkeys, or all. This also ends their sessions and revokes their link."""
         with write_transaction(engine) as connection:
             passkeys.remove_passkeys(connection, person, body)
 
