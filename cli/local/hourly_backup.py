@@ -11,7 +11,15 @@ from contextlib import suppress
 from pathlib import Path
 
 from cli.local.supervisor import Program, Supervisor
-from shared.runtime.settings_file import SETTINGS_FILE, blank_loaded_settings
+from garant.client import SUPPORT
+from garant.client.support.backups import REPORT_BACKUP_FAILURE
+from garant.errors import OperatorError
+from shared.runtime.settings_file import (
+    SETTINGS_FILE,
+    SettingsFileInvalid,
+    blank_loaded_settings,
+    read_settings_file,
+)
 
 _HOUR_S, _NAME, _STARTED = 3_600, "backup", ".backup-started"
 
@@ -28,6 +36,7 @@ def start_due_backup(supervisor: Supervisor, home: Path) -> None:
     if is_due and not _is_running(supervisor):
         started.touch()
         os.utime(started, (now_s, now_s))  # a network file system would stamp it by its own clock
+        _report_invalid_settings(home)
         limit = ("timeout", "20h") if shutil.which("timeout") else ()
         command = (*limit, "nice", sys.executable, "-P", "-m", "garant", "backup", "--scheduled")
         # The backup reads garant.env itself, so that a new target or passphrase applies without a restart.
@@ -35,11 +44,20 @@ def start_due_backup(supervisor: Supervisor, home: Path) -> None:
         supervisor.start([Program(_NAME, command, once=True)], env)
 
 
+def _report_invalid_settings(home: Path) -> None:
+    """Tells support of a mistake in garant.env, which ends the backup before it can report a failure."""
+    try:
+        read_settings_file(home / SETTINGS_FILE)
+    except (SettingsFileInvalid, OSError) as error:
+        with suppress(OperatorError, OSError):
+            SUPPORT.call(REPORT_BACKUP_FAILURE, body={"reason": str(error)[:1_000], "is_lasting": True})
+
+
 def forget_outdated_backup(home: Path) -> None:
     """Makes a backup due at once if the settings were edited since the last one, so that a new target is
     tried at Garant's start, while somebody is watching."""
     with suppress(FileNotFoundError):
-        if (home / SETTINGS_FILE).stat().st_mtime > (home / _STARTED).stat().st_mtime:
+        if (home / SETTINGS_FILE).stat().st_mtime > (home / _STARTED).stat().st_ctime:
             (home / _STARTED).unlink()
 
 

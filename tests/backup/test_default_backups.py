@@ -73,3 +73,13 @@ def test_backups_begin_beside_the_data_and_move_to_a_bucket_without_a_flag(tmp_p
         dumps.read_dump(bucket, dump, tmp_path / "opened", "several random words")
         assert len(dumps.list_dumps(local)) == 2
         assert "ok: backups" in garant("platform", "check")
+
+        settings = (home / "garant.env").read_text()
+        (home / "garant.env").write_text(f"{settings}GARANT_BACKUP_KEEP='3\n")
+
+        def shows_the_mistake() -> bool:
+            let_an_hour_pass()
+            return "write one setting on each line" in web.get("/system").text
+
+        eventually(shows_the_mistake)
+        (home / "garant.env").write_text(settings)

@@ -111,11 +111,13 @@ def test_only_a_backup_that_a_shutdown_interrupts_is_repeated_at_the_next_start(
     assert running == []
 
 
-@pytest.mark.parametrize(("edited_s", "is_due"), [(None, False), (99, False), (101, True)])
+@pytest.mark.parametrize(("edited_s", "is_due"), [(None, False), (-60, False), (60, True)])
 def test_a_start_with_edited_settings_backs_up_at_once(tmp_path: Path, edited_s, is_due: bool) -> None:
-    for name, at_s in ((".backup-started", 100), ("garant.env", edited_s)):
-        if at_s:
-            (tmp_path / name).touch()
-            os.utime(tmp_path / name, (at_s, at_s))
+    (tmp_path / ".backup-started").touch()
+    started_s = (tmp_path / ".backup-started").stat().st_mtime
+    os.utime(tmp_path / ".backup-started", (started_s + HOUR_S,) * 2)  # the disk's clock is an hour behind
+    if edited_s:
+        (tmp_path / "garant.env").touch()
+        os.utime(tmp_path / "garant.env", (started_s + edited_s,) * 2)
     forget_outdated_backup(tmp_path)
     assert (tmp_path / ".backup-started").exists() != is_due
