@@ -31,6 +31,7 @@ from cli.backup.target import (
     check_space,
     check_target,
     copy_own_archive,
+    is_compose_folder,
     is_off_own_disk,
     is_on_another_machine,
     last_dump_file,
@@ -39,6 +40,7 @@ from cli.backup.target import (
 )
 from cli.local.find_broker import connect_kafka, report_waiting
 from cli.local.run_state import KNOWN_DATABASES, read_run
+from cli.local.settings import LocalSettings
 from garant.client import SUPPORT
 from garant.client.endpoint import Endpoint
 from garant.client.support.backups import REPORT_BACKUP, REPORT_BACKUP_FAILURE
@@ -72,7 +74,10 @@ def backup(target: str | None, new_archive: bool = False, scheduled: bool = Fals
     try:
         report = _back_up(target, new_archive, scheduled)
     except Exception as error:
-        report_failure(error, is_lasting=isinstance(error, BackupRefused) and target is None)
+        if target is None:
+            report_failure(error, is_lasting=isinstance(error, BackupRefused))
+        else:  # the hourly backups of `garant up` would hide a crontab's failures at another target
+            report_failure(error, is_lasting=not (LocalSettings().backup_apart or sys.stdin.isatty()))
         raise
     if (pace := read_pace(home_folder())).every_hours > 1:
         click.echo(pace.describe())
@@ -125,9 +130,10 @@ def _back_up(target: str | None, new_archive: bool, scheduled: bool) -> dict[str
                 if theirs.is_hourly and name != _read_name(home / _RESTORED_DUMP):
                     hourly.add(name)
         encryption = choose_encryption(home, passphrase, last, leaves_disk, accepts_none=settings.unencrypted)
-        dump.is_all_encrypted = encryption == "all"
+        dump.is_all_encrypted, dump.is_exempt = encryption == "all", leaves_disk and encryption == "none"
         dumps.prune_dumps(storage, dump.name, settings.keep, hourly)  # frees space on a full target
-        if is_local := is_local_folder(storage.location):
+        is_local = is_local_folder(storage.location) and not leaves_disk  # it may be a link to a share
+        if is_local or is_compose_folder(storage):
             check_space(storage, home, sum(databases.read_size(url, config) for config, url in urls.items()))
         copied = "" if new_archive else copy_own_archive(storage, home)
         for config, url in urls.items():  # first: dumps must not be newer than the archive

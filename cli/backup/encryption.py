@@ -21,7 +21,7 @@ def choose_encryption(
     """Returns what the next dump encrypts. `last` is the target's newest dump, if any.
 
     Raises BackupRefused if there is no passphrase for a bucket or another disk (`leaves_disk`),
-    unless the operator `accepts_none` or the backups there have not been encrypted so far.
+    unless the operator `accepts_none`, or an earlier release began the backups there without one.
     """
     if not backup_passphrase.is_confirmed(home):
         is_upgraded = last is not None or (home / LAST_DUMPS).exists()
@@ -32,6 +32,8 @@ def choose_encryption(
             backup_passphrase.confirm(home)
     if passphrase:
         return "all"
-    if leaves_disk and not accepts_none and (last is None or last.is_all_encrypted):
+    if leaves_disk and not accepts_none and not (last and (last.format == 1 or last.is_exempt)):
         raise BackupRefused(f"This backup would leave Garant's disk unencrypted. {PLAIN_TEXT_ADVICE}")
+    if last and last.salt:  # the passphrase was removed
+        backup_passphrase.stop_waiting(home)
     return "declined" if accepts_none else "none"

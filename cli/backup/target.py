@@ -43,22 +43,29 @@ def open_target(target: str, home: Path) -> Storage:
     return Storage(target if "://" in target else str(path))
 
 
+def is_compose_folder(storage: Storage) -> bool:
+    """Whether the target is the folder that Docker Compose uses while no other place is set."""
+    is_chosen = bool(os.environ.get("GARANT_BACKUP_FOLDER"))
+    return storage.location == "/backups" and ImageSettings().in_compose and not is_chosen
+
+
 def is_off_own_disk(storage: Storage, home: Path) -> bool:
     """Whether the target is a bucket, or a folder on neither the system's disk nor that of GARANT_HOME."""
     if not (path := Path(storage.location)).is_absolute():
         return True
-    if path == Path("/backups") and ImageSettings().in_compose and not os.environ.get("GARANT_BACKUP_FOLDER"):
-        return False  # Compose's own folder, which Docker may mount from another disk than its volumes
+    if is_compose_folder(storage):
+        return False  # Docker may mount it from another disk than its volumes
     return _find_device(path) not in (_find_device(home.absolute()), _find_device(Path("/")))
 
 
 def is_on_another_machine(storage: Storage, home: Path) -> bool:
-    """Whether the target is a bucket or a network share. Only Linux tells a share from another disk."""
+    """Whether the target is a bucket, or a network share that does not hold the data too. Only Linux tells a
+    share from another disk."""
     if not (path := Path(storage.location)).is_absolute() or not _MOUNTED.exists():
         return is_off_own_disk(storage, home)
     mounts = _read_mounts(_MOUNTED)
     kind = next((mounts[one] for one in (path, *path.parents) if one in mounts), "")
-    return bool(_NETWORK_FILE_SYSTEM.fullmatch(kind))
+    return bool(_NETWORK_FILE_SYSTEM.fullmatch(kind)) and is_off_own_disk(storage, home)
 
 
 def _find_device(path: Path) -> int:
@@ -93,7 +100,7 @@ def copy_own_archive(storage: Storage, home: Path) -> str:
 
 
 def check_space(storage: Storage, home: Path, database_bytes: int) -> None:
-    """Raises BackupRefused if a backup to `storage`, the folder beside the data, might leave less than 1 GiB
+    """Raises BackupRefused if a backup to `storage`, a folder beside the data, might leave less than 1 GiB
     free."""
     needed = 3 * database_bytes + _RESERVE_BYTES  # the unpacked dump, its VACUUM, and the packed dump
     if storage.read(MANIFEST) is None:  # the first archive is smaller than Kafka's own files

@@ -39,6 +39,12 @@ def await_confirmation(home: Path, passphrase: str) -> None:
     write_atomically(home / _FILE, _make_check(passphrase, os.urandom(SALT_BYTES)))
 
 
+def stop_waiting(home: Path) -> None:
+    """Stops asking for a passphrase, without confirming it: it is asked for again if it comes back."""
+    if is_confirmation_awaited(home):
+        (home / _FILE).unlink()
+
+
 def is_awaited_passphrase(home: Path, typed: str) -> bool:
     check = _read_state(home) or b""
     return hmac.compare_digest(check, _make_check(typed, check[:SALT_BYTES]))

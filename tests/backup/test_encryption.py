@@ -124,7 +124,23 @@ def test_an_upgrade_never_stops_backups_without_a_passphrase(tmp_path: Path, las
     assert choose_encryption(tmp_path, "added later", last, True, accepts_none=False) == then
 
 
-@pytest.mark.parametrize("last", [None, WHOLE])
+def test_backups_that_an_earlier_release_began_without_a_passphrase_go_on(tmp_path: Path) -> None:
+    last = dumps.Dump("a", "/", b"", is_exempt=True)
+    assert choose_encryption(tmp_path, "", last, True, accepts_none=False) == "none"
+
+
+@pytest.mark.usefixtures("quick_keys")
+def test_a_passphrase_that_is_removed_is_no_longer_asked_for_until_it_is_back(tmp_path: Path) -> None:
+    last = dumps.Dump("a", "/", b"salt")
+    assert choose_encryption(tmp_path, "old", SECRETS_ONLY, True, accepts_none=False) == "secrets"
+    with pytest.raises(OperatorError, match="GARANT_BACKUP_UNENCRYPTED=true"):
+        choose_encryption(tmp_path, "", last, True, accepts_none=False)
+    assert choose_encryption(tmp_path, "", last, True, accepts_none=True) == "declined"
+    assert not backup_passphrase.is_confirmation_awaited(tmp_path)
+    assert choose_encryption(tmp_path, "old", last, True, accepts_none=True) == "secrets"
+
+
+@pytest.mark.parametrize("last", [None, WHOLE, dumps.Dump("moved from the own disk", "/", b"")])
 def test_another_machine_needs_a_passphrase_or_a_refusal_also_if_one_was_removed(
     tmp_path: Path, last
 ) -> None:

@@ -157,4 +157,7 @@ def test_an_installation_moves_to_a_new_home_and_on_to_postgresql(
         with running(environment) as garant:
             garant("verify")
             assert key in garant("evidence", "keys", "list", "--json")
-            assert "has no secrets" in garant("backup")
+            assert "GARANT_BACKUP_UNENCRYPTED" in garant("backup", status=1)
+            assert "has no secrets" in garant_in(environment | {"GARANT_BACKUP_UNENCRYPTED": "true"})(
+                "backup"
+            )

@@ -229,7 +229,36 @@ def test_not_even_the_first_backup_goes_to_a_share_that_is_not_mounted(
 def test_a_second_disk_is_not_another_machine(home: Path, monkeypatch, kind: str, is_remote: bool) -> None:
     monkeypatch.setattr(target, "_MOUNTED", home / "mounts")
     (home / "mounts").write_text(f"a /mnt cifs\nb /mnt/b autofs\nb /mnt/b {kind}\n")
+    monkeypatch.setattr(target, "_find_device", lambda path: path.is_relative_to("/mnt/b"))
     assert target.is_on_another_machine(Storage("/mnt/b/garant"), home) == is_remote
+    assert not target.is_on_another_machine(Storage("/mnt/b/home/local-backups"), Path("/mnt/b/home"))
+
+
+@pytest.mark.parametrize(("apart", "is_lasting"), [("", True), ("true", False)])
+def test_hourly_backups_do_not_hide_a_crontabs_failure(backup: Backup, apart: str, is_lasting: bool) -> None:
+    CliRunner(env={"GARANT_BACKUP_APART": apart or None}).invoke(app, ["backup", "ftp://nas/garant"])
+    assert [failure["is_lasting"] for _, failure in Support.reports] == [is_lasting]
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("installation")
+def test_a_folder_that_is_moved_to_a_share_needs_a_passphrase_and_gets_no_secrets(
+    backup: Backup, home: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    assert not backup(target="")
+    (home / "local-backups").rename(share := tmp_path / "nas")
+    (home / "local-backups").symlink_to(share)
+    monkeypatch.setattr(target, "_find_device", lambda path: path == share)
+    assert "GARANT_BACKUP_PASSPHRASE" in backup(target="") == backup(target=str(share))
+    assert not backup(target="", unencrypted="true")
+    first, second = (
+        dumps.read_index(Storage(str(share)), one) for one in dumps.list_dumps(Storage(str(share)))
+    )
+    assert [any(file.startswith(dumps.SECRETS) for file in one.files) for one in (first, second)] == [
+        True,
+        False,
+    ]
+    assert "GARANT_BACKUP_PASSPHRASE" in backup(target="")
 
 
 @pytest.fixture
