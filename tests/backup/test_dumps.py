@@ -12,9 +12,9 @@ from cli.archive.storage import ArchiveDamaged, Storage
 from cli.backup import databases, dumps, home_files
 from services.probe.checks.request_headers import SecretUnavailable
 from services.probe.configuration.agents_file import load
-from services.support.email.sending.link_secrets import PURPOSE
 from services.support.tables import SUPPORT_DATABASE, outgoing_emails
 from shared.runtime.settings_file import read_settings_file
+from shared.security.link_secrets import PURPOSE
 from tests.databases import migrated_database
 
 PROBES = """

@@ -22,13 +22,13 @@ from services.console.access.roles import roles_of
 from services.console.settings import ConsoleSettings, SignInMissing
 from services.console.staff.email_sign_in import while_unchanged
 from services.support.email.reading.parse_email import parse_email
-from services.support.email.sending.link_secrets import LINK_SECRET
 from services.support.installation.backups.review import start_review
 from services.support.installation.sign_in import links
 from services.support.installation.staff import staff_access
 from services.support.tables import outgoing_emails
 from shared.database import wall_clock, write_transaction
 from shared.requests.support.staff import StaffLinkRequest, StaffLinkUse
+from shared.security.link_secrets import LINK_SECRET
 from tests.commands.helper import garant, run
 from tests.console.conftest import find_accessibility_problems, follow_main_action
 from tests.console.console import OWN, form_token, new_console, sign_in

@@ -6,7 +6,6 @@ uses it up. A script puts the secret into a form, and only the person's click se
 
 from __future__ import annotations
 
-import re
 from contextlib import suppress
 from typing import Annotated
 from urllib.parse import quote, urlencode
@@ -29,12 +28,12 @@ from services.console.portal.customer_request import (
     read_session,
 )
 from services.console.portal.sessions import Session
+from shared.security.link_secrets import LINK_SECRET
 from shared.web.refusals import ignore_refusal
 
 log = structlog.get_logger()
 
 ROUTES = APIRouter()
-_LINK_SECRET = re.compile(r"signin[0-9a-f]{40}")
 _LONGEST_PAGE = 1_000
 
 
@@ -75,7 +74,7 @@ def show_link(request: Visitor) -> Response:
 def use_link(request: Visitor) -> Response:
     """Signs in with the link's secret, even if another browser requested the link."""
     started = None
-    if secret := _LINK_SECRET.search(request.form.values.get("link", "")):
+    if secret := LINK_SECRET.search(request.form.values.get("link", "")):
         with ignore_refusal(404):
             started = request.support.call(START_SESSION, body={"secret": secret[0]})
     if not started:

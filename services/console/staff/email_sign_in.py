@@ -24,7 +24,8 @@ from services.console.access.browser_security import local_path
 from services.console.access.sessions import LONGEST_MS, Session
 from services.console.pages.renderer import read_locale
 from services.console.people import Person
-from services.console.staff.request import LINK_SECRET, RequestContext
+from services.console.staff.request import RequestContext
+from shared.security.link_secrets import LINK_SECRET
 from shared.web.refusals import ignore_refusal
 
 log = structlog.get_logger()

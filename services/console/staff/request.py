@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import base64
 import copy
-import re
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from functools import cached_property, partial
@@ -43,6 +42,7 @@ from services.console.staff.menu import MenuEntry, read_menu
 from services.console.staff.picker import CustomerNames, Picker, SubscriptionNames, TargetOptions
 from shared.clock import Clock
 from shared.profile.reader import KnownProfile
+from shared.security.link_secrets import hide_link_secrets
 from shared.user_input.text_files import CodePage, find_code_page
 
 log = structlog.get_logger()
@@ -50,7 +50,6 @@ log = structlog.get_logger()
 _TIMEOUT_S = 10.0
 """How long a page waits for a service. After that, an error is more useful than a longer wait."""
 NOTICE_COOKIE, LANGUAGE_COOKIE = "garant-notice", "garant-language"
-LINK_SECRET = re.compile(r"signin[0-9a-f]{40}")
 
 
 class Console:
@@ -284,7 +283,7 @@ async def read_context(request: Request) -> RequestContext:
         sent = (await request.form(max_fields=1_000)).multi_items()
         # A restricted session could read a sign-in link in a note or a reply, and start a full one with it.
         form = FormData(
-            [(name, LINK_SECRET.sub("[hidden]", one) if isinstance(one, str) else one) for name, one in sent]
+            [(name, hide_link_secrets(one) if isinstance(one, str) else one) for name, one in sent]
         )
         token = request.headers.get("garant-form") or str(form.get("form", ""))
         if not console.sessions.accepts(token, session):

@@ -14,13 +14,13 @@ from services.support.contacts.contacts import put_contact, remove_contact
 from services.support.contacts.portal_access import check_session, send_link, start_session
 from services.support.email.reading.parse_email import parse_email
 from services.support.email.sending.due_emails import select_due_emails
-from services.support.email.sending.link_secrets import LINK_SECRET
 from services.support.installation.sign_in import links
 from services.support.installation.sign_in.links import digest_of
 from services.support.installation.sign_in.sessions import end_session
 from services.support.tables import addresses, contacts, metadata, outgoing_emails, sign_in_links
 from services.support.tickets.people.erase_contact import erase_contact
 from shared.database import read_transaction, wall_clock, write_transaction
+from shared.security.link_secrets import LINK_SECRET
 from tests.support.email.test_bounces import FAILED, report
 from tests.support.email.test_delivery import delivering
 from tests.support.helper import ANNA, Inbox, add_customers, email, support_settings

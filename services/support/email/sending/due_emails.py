@@ -9,8 +9,6 @@ from msgspec import Struct
 from sqlalchemy import Connection, Row, case, exists, select, update
 
 from garant.time import HOUR, MINUTE, SECOND, Instant
-from services.support.email.sending.link_secrets import PURPOSE as SIGN_IN
-from services.support.email.sending.link_secrets import hide_link_secrets
 from services.support.email.sending.outbox import REPLIES
 from services.support.email.sending.sending_limits import (
     AUTOMATIC,
@@ -24,6 +22,8 @@ from services.support.email.sending.smtp_client import Accepted, Deferred, Refus
 from services.support.mail_servers.options import NO_LIMITS, SendingLimits
 from services.support.tables import ERASED, outgoing_emails
 from shared.database.queues import is_due
+from shared.security.link_secrets import PURPOSE as SIGN_IN
+from shared.security.link_secrets import hide_link_secrets
 
 GIVE_UP_MS = 5 * 24 * HOUR
 """How long the relay may keep deferring an email before the email counts as refused."""

@@ -17,7 +17,6 @@ from garant.time import HOUR
 from services.support.email.reading.attachments import list_attachments
 from services.support.email.reading.parse_email import parse_email
 from services.support.email.sending.bounces import new_return_token
-from services.support.email.sending.link_secrets import PURPOSE as SIGN_IN
 from services.support.email.sending.packed_emails import (
     NO_DATA,
     read_emails,
@@ -29,6 +28,7 @@ from services.support.email.writing.brand_email import brand_email, read_brand
 from services.support.email.writing.compose_email import Email, compose_email, compose_without_files
 from services.support.tables import ERASED, outgoing_emails
 from shared.database import Clock, insert_missing
+from shared.security.link_secrets import PURPOSE as SIGN_IN
 
 UNDELIVERED: tuple[DeliveryState, ...] = ("refused", "bounced")
 """The states of emails that staff have to look at."""

@@ -11,10 +11,10 @@ from sqlalchemy import Connection, Row, select, update
 from garant.time import MINUTE
 from services.support.email.reading.mime_parts import parse_headers
 from services.support.email.sending.bounces import Bounce
-from services.support.email.sending.link_secrets import hide_link_secrets
 from services.support.email.sending.outbox import get_email
 from services.support.tables import ERASED, outgoing_emails
 from shared.database import Clock
+from shared.security.link_secrets import hide_link_secrets
 
 _CLOCK_DIFFERENCE_MS = MINUTE
 _columns = outgoing_emails.c

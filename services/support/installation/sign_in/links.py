@@ -14,7 +14,6 @@ from sqlalchemy import ColumnElement, Connection, Row, Table, delete, func, inse
 
 from garant.client.support.contacts import Recipient
 from garant.time import DAY, HOUR, MINUTE
-from services.support.email.sending.link_secrets import LINK_SECRET, PURPOSE, new_link_secret
 from services.support.email.sending.outbox import cancel_waiting, queue_email
 from services.support.email.spool import Raw
 from services.support.email.writing.render_email import render_email
@@ -23,6 +22,7 @@ from services.support.installation.backups.review import are_links_paused
 from services.support.installation.profile.store import apply_profile
 from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails, sign_in_links, staff_links
+from shared.security.link_secrets import LINK_SECRET, PURPOSE, new_link_secret
 
 LINK_MS = HOUR
 _GOOD_MS = LINK_MS - 10 * MINUTE

@@ -1,4 +1,4 @@
-"""The secrets in sign-in links, which the outbox must neither show nor keep."""
+"""The secrets in sign-in links, which the outbox and the console must neither show nor keep."""
 
 from __future__ import annotations
 
@@ -16,5 +16,5 @@ def new_link_secret() -> str:
 
 
 def hide_link_secrets(text: str) -> str:
-    """Replace the secrets of sign-in links with "[hidden]". A mail server's report may quote such a link."""
+    """Replace the secrets of sign-in links with "[hidden]". A bounce or a pasted text may quote one."""
     return LINK_SECRET.sub("[hidden]", text)
