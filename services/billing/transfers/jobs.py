@@ -47,7 +47,7 @@ from services.billing.transfers.connectors.connector import (
     SystemUnreachable,
 )
 from services.billing.transfers.connectors.upserting import Upserting
-from services.billing.transfers.left_behind import mark_left_behind, wait_if_left_behind
+from services.billing.transfers.left_behind import IS_LEFT_BEHIND, mark_left_behind, wait_if_left_behind
 from services.billing.transfers.payouts import amount_to_book, check_payout
 from services.billing.transfers.schedule import (
     ASKED_FOR,
@@ -240,7 +240,8 @@ def transfer_credits(
                 if awaited != "write-off":
                     told = {"written": transfer.amount, "unanswered": None}
             except SystemUnreachable as error:
-                update_transfers(engine, c.number.in_([one.number for one in transfers]), problem=str(error))
+                is_due = c.number.in_([one.number for one in transfers])
+                update_transfers(engine, is_due, ~IS_LEFT_BEHIND | (c.system == system), problem=str(error))
                 # The system may fail only for this credit, so the next round begins with another.
                 update_transfers(engine, *is_unchanged, next_attempt_at=clock() + CHECK_EVERY_MS)
                 log.warning("billing.transfers.waiting", reason=str(error))

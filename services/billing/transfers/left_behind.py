@@ -13,6 +13,7 @@ from services.billing.transfers.store import NO_CONNECTOR
 from shared.database import read_transaction
 
 _transfer = credit_transfers.c
+IS_LEFT_BEHIND = func.coalesce(_transfer.problem, "").startswith(LEFT_BEHIND)
 
 
 def wait_if_left_behind(engine: Engine, transfer: Row[Any], system: str | None, now: int) -> bool:
@@ -32,11 +33,10 @@ def wait_if_left_behind(engine: Engine, transfer: Row[Any], system: str | None, 
 def mark_left_behind(engine: Engine, system: str | None, now: int) -> None:
     """Gives each transfer that another system has its problem, without waiting for the transfer's turn. Staff
     then see them all right after a switch, even while `system` is unreachable."""
-    is_unmarked = ~func.coalesce(_transfer.problem, "").startswith(LEFT_BEHIND)
     elsewhere = select(credit_transfers).where(
         _transfer.next_attempt_at.is_not(None),
         _transfer.system.not_in((NO_CONNECTOR, system or NO_CONNECTOR)),
-        is_unmarked | (_transfer.next_attempt_at <= now),
+        ~IS_LEFT_BEHIND,
     )
     with read_transaction(engine) as connection:
         transfers = connection.execute(elsewhere).all()
@@ -46,5 +46,5 @@ def mark_left_behind(engine: Engine, system: str | None, now: int) -> None:
 
 def release_left_behind(engine: Engine, credit: str) -> None:
     """Forgets that the old system got the credit, but only if staff could already read that problem."""
-    waits = _transfer.credit == credit, _transfer.problem.startswith(LEFT_BEHIND)
+    waits = _transfer.credit == credit, IS_LEFT_BEHIND
     update_transfers(engine, *waits, system=NO_CONNECTOR, written=None, unanswered=None, problem=None)

@@ -6,6 +6,7 @@ from sqlalchemy import update
 from garant.money import Amount
 from services.billing.invoices.settlements import settle_credit
 from services.billing.tables import credit_transfers
+from services.billing.transfers.connectors.connector import SystemUnreachable
 from services.billing.transfers.connectors.upserting import Upserting
 from services.billing.transfers.jobs import transfer_credits
 from services.billing.transfers.store import list_transfers
@@ -74,6 +75,18 @@ def test_it_shows_its_problem_before_its_next_check_is_due(billing, http, second
     transfer_credits(billing.engine, second.connector, "UTC", billing.clock)
     (waiting,) = http.get("/transfers").json()
     assert "--to-new-system" in waiting["problem"]
+
+
+def test_it_keeps_its_problem_while_the_second_system_is_unreachable(billing, http, second):
+    def fail(_credit):
+        raise SystemUnreachable("no answer")
+
+    second.find = fail
+    billing.book(credit("5.00", period="2025-12"))
+    for _ in range(2):
+        transfer(billing, second.connector)
+        old, new = (one["problem"] for one in http.get("/transfers").json())
+        assert ("--to-new-system" in old, new) == (True, "no answer")
 
 
 def test_it_is_never_sent_if_the_first_systems_invoice_is_recorded(billing, second):
