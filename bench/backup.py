@@ -45,10 +45,10 @@ def _back_up(env: dict[str, str]) -> dict[str, int]:
 
 def _store_emails(file: Path) -> int:
     """Stores emails whose attachment is random, like a photo. Returns their size in the database."""
-    # One email serves for all, because a dump's gzip looks back only 32 KiB.
-    data = zlib.compress(base64.encodebytes(os.urandom(_ATTACHMENT_BYTES)))
+    # These 20 MB take turns. A dump's compression looks back only 2 MiB, so it finds no repetition.
+    emails = [zlib.compress(base64.encodebytes(os.urandom(_ATTACHMENT_BYTES))) for _ in range(100)]
     row = {"mailbox": "bench", "uidvalidity": 1, "state": "discarded", "reason": "", "attachment_count": 1}
-    row |= {"size": len(data), "received_at": wall_clock(), "ingested_at": wall_clock()}
+    row |= {"size": len(emails[0]), "received_at": wall_clock(), "ingested_at": wall_clock()}
     engine = open_engine(f"sqlite:///{file}", SUPPORT_DATABASE)
     with write_transaction(engine) as connection:
         apply_migrations(connection, SUPPORT_DATABASE)
@@ -56,9 +56,11 @@ def _store_emails(file: Path) -> int:
         own = {"message": number, "uid": number, "raw_digest": str(number), "content_digest": str(number)}
         with write_transaction(engine) as connection:
             connection.execute(insert(messages), row | own)
-            connection.execute(insert(raw_messages), {"message": number, "data": data})
+            connection.execute(
+                insert(raw_messages), {"message": number, "data": emails[number % len(emails)]}
+            )
     engine.dispose()
-    return _EMAILS * len(data)
+    return _EMAILS * len(emails[0])
 
 
 def rows(line: Line) -> list[Row]:

@@ -17,6 +17,7 @@ from cryptography.cobblestone import Cobblestone256Decryptor, Cobblestone256Encr
 from cryptography.exceptions import InvalidTag
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 from msgspec import DecodeError, Struct, json
+from zstandard import ZstdCompressor, ZstdDecompressor
 
 from cli.archive.storage import ArchiveDamaged, Storage
 from cli.backup.settings import is_local_folder
@@ -121,17 +122,18 @@ def read_dump(storage: Storage, dump: Dump, folder: Path, passphrase: str) -> No
 
 def _encrypt(stream: BinaryIO, key: bytes, context: bytes) -> Iterator[bytes]:
     """Compresses and encrypts a file as one message, and yields that message in pieces."""
-    compressor, encryptor = zlib.compressobj(3), Cobblestone256Encryptor(key, context)
+    compressor, encryptor = ZstdCompressor().compressobj(), Cobblestone256Encryptor(key, context)
     while len(plain := stream.read(_PIECE_BYTES)) == _PIECE_BYTES:
         yield encryptor.update(compressor.compress(plain))
     yield encryptor.update(compressor.compress(plain) + compressor.flush()) + encryptor.finalize()
 
 
 def _decrypt(pieces: Iterable[bytes], key: bytes, context: bytes) -> Iterator[bytes]:
-    decompressor, decryptor = zlib.decompressobj(), Cobblestone256Decryptor(key, context)
+    decompressor, decryptor = ZstdDecompressor().decompressobj(), Cobblestone256Decryptor(key, context)
     for piece in pieces:
         yield decompressor.decompress(decryptor.update(piece))
-    yield decompressor.decompress(decryptor.finalize())
+    if rest := decryptor.finalize():  # the decompressor refuses any call after its frame has ended
+        yield decompressor.decompress(rest)
 
 
 def _decrypt_first_format(key: bytes, path: str, piece: bytes) -> bytes:

@@ -58,6 +58,12 @@ def test_a_passphrase_encrypts_every_file_of_a_dump(tmp_path: Path, monkeypatch,
 
 
 @pytest.mark.usefixtures("quick_keys")
+def test_a_file_that_ends_exactly_with_one_of_the_ciphers_chunks_is_restored(tmp_path: Path) -> None:
+    files = {f"home/{size}": os.urandom(size) for size in range(16_384 - 24, 16_385)}
+    assert read(*write(tmp_path, files), tmp_path / "out", "open sesame") == files
+
+
+@pytest.mark.usefixtures("quick_keys")
 @pytest.mark.parametrize("change", ["byte", "last piece", "all pieces", "file", "swap"])
 def test_a_dump_that_was_altered_together_with_its_index_is_refused(
     tmp_path: Path, monkeypatch, change
