@@ -28,6 +28,7 @@ from services.status.settings import DATABASE, StatusSettings
 from services.status.writing import text_watcher
 from services.status.writing.scopes import store_scopes
 from services.support.api import build_api as build_support
+from shared.restore.new_database import NewDatabaseGate
 from shared.topics import TERMS_EVENTS, TOPIC_OF, UPTIME_CHANGES
 from tests.billing.helper import Billing, billing_database
 from tests.billing.seller import rules_with_seller
@@ -99,7 +100,7 @@ class Installation:
 
         def make_publisher(*arguments):
             publisher = EventPublisher(*arguments)
-            publisher._send = AsyncMock(
+            publisher.send = AsyncMock(
                 side_effect=lambda topic, key, data, *_: self._deliver(topic, key, data)
             )
             return publisher
@@ -116,14 +117,12 @@ class Installation:
             EventConsumer=make_consumer,
             EventPublisher=make_publisher,
         ):
-            parts = (
-                StatusSettings(token=TOKEN, support_url=f"http://127.0.0.1:{CLOSED_PORT}"),
-                self.projection.config,
-                own_kafka(),
-                self.engine,
-                self.folder,
+            settings = StatusSettings(token=TOKEN, support_url=f"http://127.0.0.1:{CLOSED_PORT}")
+            gate = NewDatabaseGate(kafka := own_kafka(), self.engine, DATABASE, ExitStack())
+            gate.decided.set()
+            asyncio.run(
+                app._run(settings, self.projection.config, kafka, self.engine, gate, self.folder, self.clock)
             )
-            asyncio.run(app._run(*parts, self.clock))
         return built.api
 
     def _read_texts(self):

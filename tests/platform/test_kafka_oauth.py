@@ -254,6 +254,6 @@ def test_permissions_are_for_the_named_principals_only_and_shared_ones_have_no_s
     names = ("--principal", f"status=User:{PRINCIPAL}", "--principal", f"auditor={PRINCIPAL}")
     environment = {"GARANT_KAFKA_BOOTSTRAP": secure.plain, "GARANT_KAFKA_PREFIX": PREFIX}
     applied = run(environment, "platform", "permissions", "--apply", *names)
-    assert applied.output == "0 permissions granted, 24 in total\n"
+    assert applied.output == "0 permissions granted, 25 in total\n"
     commands = run(environment, "platform", "permissions", "--commands", "--principal", "probe=CN=a,O=b")
     assert [line.split()[7] for line in commands.output.splitlines()] == ["User:CN=a,O=b"] * 2

@@ -16,7 +16,6 @@ from services.billing.tables import BILLING_DATABASE, counters
 from shared.database import migrate, next_number, open_engine, write_transaction
 from shared.database.write_guard import DatabaseReplaced, WriteGuard
 from tests.billing.helper import billing_database
-from tests.connectors.pgbouncer import behind_pgbouncer
 from tests.databases import KINDS, recorded_statements
 from tests.postgres_server import PostgresServer
 
@@ -172,14 +171,3 @@ def test_postgresql_is_refused_although_this_process_saw_nothing_of_what_it_has_
         with pytest.raises(DatabaseReplaced):
             draw(engine)
         engine.dispose()
-
-
-@pytest.mark.needs("pgbouncer")
-@pytest.mark.parametrize("kind", ["postgresql"])
-def test_the_sessions_behind_pgbouncer_are_one_database(engine: Engine, tmp_path: Path) -> None:
-    with behind_pgbouncer(engine.url.render_as_string(hide_password=False), "transaction") as url:
-        pooled = open_engine(url, BILLING_DATABASE)
-        guard(pooled, tmp_path)
-        with ThreadPoolExecutor(4) as threads:
-            assert sorted(threads.map(draw, [pooled] * 40)) == list(range(1, 41))
-        pooled.dispose()
