@@ -23,6 +23,7 @@ from services.billing.transfers.connectors.csv_file.connector import CsvConnecto
 from services.billing.transfers.connectors.stripe.diagnosis import diagnose
 from services.billing.transfers.connectors.stripe.settings import StripeSettings
 from services.billing.transfers.jobs import plan_transfers, transfer_credits
+from services.billing.transfers.left_behind import release_left_behind
 from services.billing.transfers.schedule import retry_transfers
 from services.billing.transfers.store import count_problems, list_transfers
 from shared.database import write_transaction
@@ -497,8 +498,13 @@ def test_the_next_system_does_not_wait_for_stripes_next_read(vendor, account, tm
     account.issue_invoice("ST-1")
     vendor.grant("20.00")
     vendor.run()
-    file = tmp_path / "credits.csv"
-    transfer_credits(vendor.billing.engine, CsvConnector(CsvSettings(file=file)), "UTC", vendor.billing.clock)
+    billing, file = vendor.billing, tmp_path / "credits.csv"
+    transfer_credits(billing.engine, CsvConnector(CsvSettings(file=file)), "UTC", billing.clock)
+    (waiting,) = billing.read(list_transfers, 0, 100, waiting=True)
+    assert ("--to-new-system" in waiting.problem, file.exists()) == (True, False)
+    release_left_behind(billing.engine, waiting.credit)
+    retry_transfers(billing.engine, billing.clock(), waiting.credit)
+    transfer_credits(billing.engine, CsvConnector(CsvSettings(file=file)), "UTC", billing.clock)
     assert REFERENCE in file.read_text()
 
 

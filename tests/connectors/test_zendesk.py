@@ -167,7 +167,7 @@ def test_tickets_follow_the_match_of_their_organization_with_their_own_times(eng
     for id, account, status in ((6, "A-1", 404), (7, "A-9", 422), (7, "A-1", 204), (8, "unknown", 204)) * 2:
         assert http.put(f"/organizations/zendesk-{id}", json={"account": account}).status_code == status
     assert http.get("/help-desks").json()["unmatched"] == 0
-    assert history(http, "zendesk-1.2")[:5] == ["07:00 TicketOpened down", EVENTS[2], EVENTS[4], *EVENTS[-2:]]
+    assert history(http, "zendesk-1.2") == ["07:00 TicketOpened down", *EVENTS[2:5], *EVENTS[6:]]
     poll(second.update("08:00", organization_id=9), Ticket(4))
     http.put("/organizations/zendesk-9", json={"account": "A-2"})
     assert accounts(http) == {
