@@ -14,7 +14,7 @@ from cli.terminal.options import default_author
 from garant.client.author import escape_author, set_author
 from garant.errors import OperatorError
 from shared.runtime.checkout import link_docs
-from shared.runtime.settings_file import load_settings_file
+from shared.runtime.settings_file import SettingsFileInvalid, load_settings_file
 
 _WITHOUT_AUTHOR = ("up", "run", "trial", "demo")
 """Commands that set no author. They start services or simulations, whose work must not be recorded in the
@@ -130,10 +130,22 @@ click.option("--by", metavar="ID", help="Staff ID to record as the author of cha
 click.version_option(package_name="garant", message="%(version)s")(app)
 
 
+def _load_settings() -> None:
+    """Loads garant.env. Nobody watches a scheduled backup, so a mistake that stops one alerts the staff."""
+    try:
+        load_settings_file()
+    except SettingsFileInvalid as error:
+        if sys.argv[1:] == ["backup", "--scheduled"]:
+            from cli.backup.command import report_failure  # it is slow to import
+
+            report_failure(error, is_lasting=True)
+        raise
+
+
 def run() -> None:
     """Runs the command line. An error that an operator can mend ends it with a message and exit status 1."""
     try:
-        load_settings_file()
+        _load_settings()
         app(prog_name="garant")
     except OperatorError as error:
         _exit_with(str(error))

@@ -11,15 +11,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from cli.local.supervisor import Program, Supervisor
-from garant.client import SUPPORT
-from garant.client.support.backups import REPORT_BACKUP_FAILURE
-from garant.errors import OperatorError
-from shared.runtime.settings_file import (
-    SETTINGS_FILE,
-    SettingsFileInvalid,
-    blank_loaded_settings,
-    read_settings_file,
-)
+from shared.runtime.settings_file import SETTINGS_FILE, blank_loaded_settings
 
 _HOUR_S, _NAME, _STARTED = 3_600, "backup", ".backup-started"
 
@@ -36,21 +28,11 @@ def start_due_backup(supervisor: Supervisor, home: Path) -> None:
     if is_due and not _is_running(supervisor):
         started.touch()
         os.utime(started, (now_s, now_s))  # a network file system would stamp it by its own clock
-        _report_invalid_settings(home)
         limit = ("timeout", "20h") if shutil.which("timeout") else ()
         command = (*limit, "nice", sys.executable, "-P", "-m", "garant", "backup", "--scheduled")
         # The backup reads garant.env itself, so that a new target or passphrase applies without a restart.
         env = blank_loaded_settings() | {"GARANT_HOME": str(home)}
         supervisor.start([Program(_NAME, command, once=True)], env)
-
-
-def _report_invalid_settings(home: Path) -> None:
-    """Tells support of a mistake in garant.env, which ends the backup before it can report a failure."""
-    try:
-        read_settings_file(home / SETTINGS_FILE)
-    except (SettingsFileInvalid, OSError) as error:
-        with suppress(OperatorError, OSError):
-            SUPPORT.call(REPORT_BACKUP_FAILURE, body={"reason": str(error)[:1_000], "is_lasting": True})
 
 
 def forget_outdated_backup(home: Path) -> None:

@@ -37,15 +37,19 @@ class SettingsFileInvalid(OperatorError):
 
 def load_settings_file() -> None:
     """Adds the settings file's variables to the environment, unless they are already set. Raises
-    SettingsFileInvalid. A service that `garant up` starts inherits the values and does not read the file, so
-    a half-edited file cannot keep it from restarting."""
+    SettingsFileInvalid, but adds the valid lines first, so that the caller can still report the mistake.
+    A service that `garant up` starts inherits the values and does not read the file, so a half-edited file
+    cannot keep it from restarting."""
     path = home_folder().absolute() / SETTINGS_FILE
     if os.environ.get(_LOADED) == str(path):
         return
-    for name, value in read_settings_file(path).items():
+    values, mistakes = _parse(path)
+    for name, value in values.items():
         if value and not os.environ.get(name):
             os.environ[name] = value
             _loaded_names.add(name)
+    if mistakes:
+        raise SettingsFileInvalid(mistakes)
     if os.access(path, os.W_OK):
         make_private_file(path)
     os.environ[_LOADED] = str(path)
@@ -60,6 +64,14 @@ def blank_loaded_settings() -> dict[str, str]:
 def read_settings_file(path: Path) -> dict[str, str]:
     """Returns the variables in the file, or {} if the file is missing. If a name is set twice, the later line
     wins. Raises SettingsFileInvalid."""
+    values, mistakes = _parse(path)
+    if mistakes:
+        raise SettingsFileInvalid(mistakes)
+    return values
+
+
+def _parse(path: Path) -> tuple[dict[str, str], str]:
+    """Returns the variables of the valid lines, and a text with a line for each mistake."""
     values, mistakes = {}, []
     for number, line in enumerate(_read_lines(path), 1):
         if line.strip()[:1] in ("", "#"):
@@ -80,9 +92,7 @@ def read_settings_file(path: Path) -> dict[str, str]:
             values[assignment[1]] = value[1][1:-1].replace(_APOSTROPHE, "'") if value[1] else value[2].strip()
             continue
         mistakes.append(f"{path}, line {number}: {mistake}")
-    if mistakes:
-        raise SettingsFileInvalid("\n".join(mistakes))
-    return values
+    return values, "\n".join(mistakes)
 
 
 def update_settings_file(path: Path, values: Mapping[str, str]) -> None:
