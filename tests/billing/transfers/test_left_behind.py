@@ -4,6 +4,7 @@ import pytest
 from sqlalchemy import update
 
 from garant.money import Amount
+from garant.time import DAY
 from services.billing.invoices.settlements import settle_credit
 from services.billing.tables import credit_transfers
 from services.billing.transfers.connectors.connector import SystemUnreachable
@@ -111,6 +112,7 @@ def test_the_first_system_goes_on_after_a_switch_back(billing, first, second):
     assert (first.deducted(), second.amounts) == (20_00, [])
 
 
-def test_a_credit_that_the_first_system_never_got_does_not_wait(billing, second):
-    change_transfer(billing, written=None)
+@pytest.mark.parametrize("due_in_ms", [0, DAY])  # a system that limits its reads leaves long waits
+def test_a_credit_that_the_first_system_never_got_does_not_wait(billing, second, due_in_ms):
+    change_transfer(billing, written=None, next_attempt_at=billing.clock() + due_in_ms)
     assert (transfer(billing, second.connector), second.amounts) == (None, [20_00])
