@@ -45,7 +45,7 @@ def _back_up(env: dict[str, str]) -> dict[str, int]:
 
 def _store_emails(file: Path) -> int:
     """Stores emails whose attachment is random, like a photo. Returns their size in the database."""
-    # These 20 MB take turns. A dump's compression looks back only 2 MiB, so it finds no repetition.
+    # The same 100 emails (20 MB) repeat. A dump's compression looks back only 2 MiB, so it cannot notice.
     emails = [zlib.compress(base64.encodebytes(os.urandom(_ATTACHMENT_BYTES))) for _ in range(100)]
     row = {"mailbox": "bench", "uidvalidity": 1, "state": "discarded", "reason": "", "attachment_count": 1}
     row |= {"size": len(emails[0]), "received_at": wall_clock(), "ingested_at": wall_clock()}

@@ -75,9 +75,10 @@ def backup(target: str | None, new_archive: bool = False, scheduled: bool = Fals
         report = _back_up(target, new_archive, scheduled)
     except Exception as error:
         if target is None:
-            report_failure(error, is_lasting=isinstance(error, BackupRefused))
+            is_lasting = isinstance(error, BackupRefused)
         else:  # the hourly backups of `garant up` would hide a crontab's failures at another target
-            report_failure(error, is_lasting=not (LocalSettings().backup_apart or sys.stdin.isatty()))
+            is_lasting = not (LocalSettings().backup_apart or sys.stdin.isatty())
+        report_failure(error, is_lasting=is_lasting)
         raise
     if (pace := read_pace(home_folder())).every_hours > 1:
         click.echo(pace.describe())

@@ -41,7 +41,7 @@ class Dump(Struct):
     files: dict[str, list[str]] = {}  # the SHA-256 of each piece
     is_hourly: bool = False  # it was scheduled, and is not its day's first; all others count as daily
     is_all_encrypted: bool = False  # otherwise only the secrets are, if there is a salt
-    is_exempt: bool = False  # it left the disk unencrypted, as the target's dumps did before the upgrade
+    is_exempt: bool = False  # its target needs no passphrase, because it had none before an upgrade
     format: Literal[1, 2] = 2  # they differ in how a file is encrypted
 
     @property

@@ -21,7 +21,8 @@ def choose_encryption(
     """Returns what the next dump encrypts. `last` is the target's newest dump, if any.
 
     Raises BackupRefused if there is no passphrase for a bucket or another disk (`leaves_disk`),
-    unless the operator `accepts_none`, or an earlier release began the backups there without one.
+    unless the operator `accepts_none`. So that an upgrade stops no backups, a target is also exempt
+    if its last dump has format 1, or was itself written under this exemption.
     """
     if not backup_passphrase.is_confirmed(home):
         is_upgraded = last is not None or (home / LAST_DUMPS).exists()

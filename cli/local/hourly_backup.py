@@ -27,7 +27,7 @@ def start_due_backup(supervisor: Supervisor, home: Path) -> None:
     is_due = not started.exists() or is_backup_due(started.stat().st_mtime, now_s)
     if is_due and not _is_running(supervisor):
         started.touch()
-        os.utime(started, (now_s, now_s))  # a network file system would stamp it by its own clock
+        os.utime(started, (now_s, now_s))  # the clock of a network file system may differ from ours
         limit = ("timeout", "20h") if shutil.which("timeout") else ()
         command = (*limit, "nice", sys.executable, "-P", "-m", "garant", "backup", "--scheduled")
         # The backup reads garant.env itself, so that a new target or passphrase applies without a restart.
@@ -39,6 +39,7 @@ def forget_outdated_backup(home: Path) -> None:
     """Makes a backup due at once if the settings were edited since the last one, so that a new target is
     tried at Garant's start, while somebody is watching."""
     with suppress(FileNotFoundError):
+        # The marker's mtime is by this process's clock. Its ctime is by the disk's, like the settings' mtime.
         if (home / SETTINGS_FILE).stat().st_mtime > (home / _STARTED).stat().st_ctime:
             (home / _STARTED).unlink()
 

@@ -71,7 +71,7 @@ def read_settings_file(path: Path) -> dict[str, str]:
 
 
 def _parse(path: Path) -> tuple[dict[str, str], str]:
-    """Returns the variables of the valid lines, and a text with a line for each mistake."""
+    """Returns the variables on the settings file's valid lines, and a text with a line for each mistake."""
     values, mistakes = {}, []
     for number, line in enumerate(_read_lines(path), 1):
         if line.strip()[:1] in ("", "#"):

@@ -40,7 +40,7 @@ def await_confirmation(home: Path, passphrase: str) -> None:
 
 
 def stop_waiting(home: Path) -> None:
-    """Stops asking for a passphrase, without confirming it: it is asked for again if it comes back."""
+    """Stops asking admins for a passphrase that was removed. If one is set again, they are asked anew."""
     if is_confirmation_awaited(home):
         (home / _FILE).unlink()
 

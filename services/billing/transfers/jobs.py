@@ -240,6 +240,7 @@ def transfer_credits(
                 if awaited != "write-off":
                     told = {"written": transfer.amount, "unanswered": None}
             except SystemUnreachable as error:
+                # A credit that another system has keeps its problem, which tells staff what to do.
                 is_due = c.number.in_([one.number for one in transfers])
                 update_transfers(engine, is_due, ~IS_LEFT_BEHIND | (c.system == system), problem=str(error))
                 # The system may fail only for this credit, so the next round begins with another.

@@ -14,6 +14,7 @@ from shared.database import read_transaction
 
 _transfer = credit_transfers.c
 IS_LEFT_BEHIND = func.coalesce(_transfer.problem, "").startswith(LEFT_BEHIND)
+"""The SQL condition for a transfer whose problem says that an earlier system may still deduct it."""
 
 
 def wait_if_left_behind(engine: Engine, transfer: Row[Any], system: str | None, now: int) -> bool:
@@ -31,8 +32,8 @@ def wait_if_left_behind(engine: Engine, transfer: Row[Any], system: str | None, 
 
 
 def mark_left_behind(engine: Engine, system: str | None, now: int) -> None:
-    """Gives each transfer that another system has its problem, without waiting for the transfer's turn. Staff
-    then see them all right after a switch, even while `system` is unreachable."""
+    """Marks the open transfers that were sent to a system other than `system`, even if they are not due yet.
+    Staff therefore see all of them right after a switch, also while `system` is unreachable."""
     elsewhere = select(credit_transfers).where(
         _transfer.next_attempt_at.is_not(None),
         _transfer.system.not_in((NO_CONNECTOR, system or NO_CONNECTOR)),
