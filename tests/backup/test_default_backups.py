@@ -51,7 +51,7 @@ def test_backups_begin_beside_the_data_and_move_to_a_bucket_without_a_flag(tmp_p
     (home / "status.db").unlink()
     leave_empty_database(home)
     assert "not restored" not in garant_in(environment)("restore", "--only", "status")
-    update_settings_file(home / "garant.env", {"GARANT_BACKUP_PASSPHRASE": "replaced before it is used"})
+    update_settings_file(home / "garant.env", {"GARANT_BACKUP_PASSPHRASE": "replaced while Garant runs"})
     with closing(sqlite3.connect(home / "status.db")) as db:
         assert db.execute("SELECT count(private_key) FROM signing_keys").fetchall() == [(1,)]
 
@@ -61,6 +61,8 @@ def test_backups_begin_beside_the_data_and_move_to_a_bucket_without_a_flag(tmp_p
     ):
         web.post("/sign-in", data={"person": STAFF}, headers={"Sec-Fetch-Site": "same-origin"})
         assert garant("evidence", "keys", "list") == keys
+        # The edited settings make a backup due at the start, which must not race with the edits below.
+        eventually(lambda: dumps.read_index(local, dumps.list_dumps(local)[-1]).is_all_encrypted)
         update_settings_file(home / "garant.env", {"GARANT_BACKUP_TARGET": bucket.location})
         update_settings_file(home / "garant.env", {"GARANT_BACKUP_PASSPHRASE": ""})
         assert "GARANT_BACKUP_PASSPHRASE" in garant("backup", status=1)
