@@ -13,20 +13,20 @@ BIN := $(VENV)/bin
 # Stamps: what `make up` runs is installed; the tools for tests and checks are, too.
 RUNNABLE := $(VENV)/.runnable
 STAMP := $(VENV)/.installed
-PLATFORM := tests/chart tests/observability tests/prometheus tests/connectors
+PLATFORM := tests/deploy/chart tests/deploy/observability tests/services/probe/prometheus tests/system/connectors
 # These install into the Kubernetes of KUBECONFIG, so they run only when they are asked for.
-CLUSTER := tests/images tests/cluster
+CLUSTER := tests/deploy/images tests/deploy/cluster
 CLUSTER_TESTS ?= $(CLUSTER)
-INSTALLED := tests/installed
+INSTALLED := tests/system/installed
 ALSO_LEFT_OUT := That target also tests the chart, the connectors and the installed wheel. On a cluster: make test-cluster
-TESTS ?= $(filter-out $(CLUSTER) tests/compose $(WITHOUT) tests/__pycache__,$(patsubst %/,%,$(wildcard tests/*/ tests/test_*.py)))
+TESTS ?= tests $(addprefix --ignore=,$(CLUSTER) tests/deploy/compose $(WITHOUT))
 SUITE ?= all
 test test-scenarios test-postfix: WITHOUT += $(PLATFORM) $(INSTALLED)
 # What asks most of Kafka and PostgreSQL themselves.
 CONTAINER_TESTS ?= tests/shared/kafka/test_kafka.py tests/shared/database/test_database.py tests/shared/database/test_leader_election.py \
-  tests/sla/test_service.py tests/billing/test_service.py tests/billing/test_other_producers.py
-THOROUGH_TESTS = $(shell grep -rl --include 'test_*.py' tests.effort tests) \
-  tests/local/test_demo_history.py tests/faults/test_faults.py
+  tests/services/sla/test_service.py tests/services/billing/test_service.py tests/services/billing/test_other_producers.py
+THOROUGH_TESTS = $(shell grep -rl --include 'test_*.py' tests.kit.effort tests) \
+  tests/cli/local/test_demo_history.py tests/system/faults/test_faults.py
 # Tests wait for processes, so it takes more workers than cores.
 WORKERS ?= 4
 test test-scenarios: WORKERS = 3
@@ -72,12 +72,12 @@ $(RUNNABLE): uv.lock pyproject.toml
 up: $(RUNNABLE) ## Run everything here, until Ctrl-C; EMPTY=1 without the demonstration
 	@$(BIN)/garant up $(if $(filter-out 0 no off false,$(EMPTY)),--empty)
 
-ON_DATE = $(if $(TEST_DATE),$(BIN)/python -m tests.shifted_clock $(TEST_DATE))
+ON_DATE = $(if $(TEST_DATE),$(BIN)/python -m tests.kit.shifted_clock $(TEST_DATE))
 # Downloads come first, because on that date the server's certificate may have expired.
-FETCH_JARS = for lock in deploy/*/jars.lock tests/*/*.lock; do $(BIN)/python -m cli.local.jars $$lock || exit; done
+FETCH_JARS = for lock in deploy/*/jars.lock $$(find tests -name '*.lock'); do $(BIN)/python -m cli.local.jars $$lock || exit; done
 
 .PHONY: test
-test: $(STAMP) ## Run the quick tests, or all those in TESTS=tests/sla; WORKERS=1 one after another; TEST_DATE=2028-02-29
+test: $(STAMP) ## Run the quick tests, or all those in TESTS=tests/services/sla; WORKERS=1 one after another; TEST_DATE=2028-02-29
 	@$(if $(TEST_DATE),$(FETCH_JARS))
 	@GARANT_TEST_MAIL=$${GARANT_TEST_MAIL:-greenmail} $(ON_DATE) $(BIN)/pytest -n $(WORKERS) --dist loadfile \
 	  $(if $(filter file,$(origin TESTS)),--suite quick) $(TESTS)
@@ -93,7 +93,7 @@ test-scenarios: $(STAMP) ## Take whole installations through faults, upgrades, a
 	$(BIN)/pytest -n $(WORKERS) --dist loadfile -m scenario $(TESTS)
 
 .PHONY: test-thorough
-test-thorough: $(STAMP) ## Run the tests that take their number of random cases from tests/effort.py, with four times as many
+test-thorough: $(STAMP) ## Run the tests that take their number of random cases from tests/kit/effort.py, with four times as many
 	GARANT_TEST_THOROUGH=1 $(BIN)/pytest -n $(WORKERS) --dist loadfile $(THOROUGH_TESTS)
 
 .PHONY: test-postfix
@@ -103,15 +103,15 @@ test-postfix: $(STAMP) ## Run the tests that use a mail server with Postfix and 
 .PHONY: test-containers
 test-containers: $(STAMP) ## Build images of Kafka and PostgreSQL, and test with those (needs Docker)
 	$(BIN)/python deploy/images/build.py --only garant-trial
-	docker build --target kafka --tag localhost/garant-test-kafka:dev tests/images/servers
-	docker build --target postgres --tag localhost/garant-test-postgres:dev tests/images/servers
+	docker build --target kafka --tag localhost/garant-test-kafka:dev tests/deploy/images/servers
+	docker build --target postgres --tag localhost/garant-test-postgres:dev tests/deploy/images/servers
 	env -u GARANT_KAFKA_BOOTSTRAP -u GARANT_TEST_POSTGRES GARANT_TEST_KAFKA_IMAGE=localhost/garant-test-kafka:dev \
 	  GARANT_TEST_POSTGRES_IMAGE=localhost/garant-test-postgres:dev \
 	  $(BIN)/pytest -n $(WORKERS) --dist loadfile $(CONTAINER_TESTS)
 
 .PHONY: test-compose
 test-compose: $(STAMP) ## Follow the guide for Docker Compose (needs Docker and Compose)
-	$(BIN)/pytest tests/compose
+	$(BIN)/pytest tests/deploy/compose
 
 .PHONY: test-installed
 test-installed: $(STAMP) ## Install garant and garant-client from wheels and git URLs into clean environments, and run them (needs the package index)
@@ -127,18 +127,18 @@ test-cluster: $(STAMP) ## Test images and chart with Docker and the Kubernetes o
 
 .PHONY: faults
 faults: $(STAMP) ## Break everything again and again, and check what is left (an hour or two); FAULTS='--seed 2'
-	GARANT_FAULTS_LONG=1 $(BIN)/python -m tests.faults $(FAULTS)
+	GARANT_FAULTS_LONG=1 $(BIN)/python -m tests.system.faults $(FAULTS)
 
 .PHONY: check
 check: $(STAMP) ## Check format, lint, types, import rules, texts, documents, and that tests cover the promises
 	$(BIN)/ruff format --check .
 	$(BIN)/ruff check .
 	$(BIN)/mypy
-	$(BIN)/python -m tests.template_types
-	$(BIN)/pytest tests/test_import_rules.py tests/test_library_internals.py tests/test_dependencies.py \
-	  tests/upgrade/test_surface.py tests/upgrade/test_migrations.py tests/console/test_texts.py tests/docs \
+	$(BIN)/python -m tests.repository.template_types
+	$(BIN)/pytest tests/repository/test_import_rules.py tests/repository/test_library_internals.py tests/repository/test_dependencies.py \
+	  tests/system/upgrade/test_surface.py tests/system/upgrade/test_migrations.py tests/repository/test_texts.py tests/repository/docs \
 	  tests/garant/client/test_endpoints.py
-	$(BIN)/pytest tests/sla/projections -m 'not hypothesis' --cov=services/sla/projections \
+	$(BIN)/pytest tests/services/sla/projections -m 'not hypothesis' --cov=services/sla/projections \
 	  --cov-report=term-missing:skip-covered --cov-fail-under=100
 	$(BIN)/garant platform asyncapi --check
 

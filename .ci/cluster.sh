@@ -21,10 +21,10 @@ cluster_source() {
   fi
 }
 
-# Every other file of tests/cluster has a turn of its own.
+# Every other file of tests/deploy/cluster has a turn of its own.
 cluster_turns() {
   local file name
-  for file in tests/cluster/test_*.py; do
+  for file in tests/deploy/cluster/test_*.py; do
     name=$(basename "$file" .py)
     name=${name#test_}
     if [ "$name" = faults ]; then
@@ -39,10 +39,10 @@ cluster_turns() {
 test_on_cluster() {
   local name=${1#cluster-} files faults=''
   case $name in
-    cluster) files=tests/cluster ;;
-    install) files=$(printf 'tests/cluster/test_%s.py ' install $WITH_INSTALL) ;;
-    faults-*) files=tests/cluster/test_faults.py faults=${name#faults-}/$FAULT_TURNS ;;
-    *) files=tests/cluster/test_$name.py ;;
+    cluster) files=tests/deploy/cluster ;;
+    install) files=$(printf 'tests/deploy/cluster/test_%s.py ' install $WITH_INSTALL) ;;
+    faults-*) files=tests/deploy/cluster/test_faults.py faults=${name#faults-}/$FAULT_TURNS ;;
+    *) files=tests/deploy/cluster/test_$name.py ;;
   esac
   # A given cluster that has all its images needs no Docker.
   if [[ -z ${KUBECONFIG:-} || -z ${CLUSTER_IMAGES:-} || -n ${CLUSTER_LOAD:-} ]]; then

@@ -25,7 +25,7 @@ from bench.parts import PARTS
 from bench.results import Result, find_results, read_lines
 from bench.throughput import Line
 from shared.settings import KafkaSettings
-from tests.broker import running_broker
+from tests.kit.broker import running_broker
 
 
 def _arguments() -> argparse.ArgumentParser:

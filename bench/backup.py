@@ -18,7 +18,7 @@ from services.support.tables import SUPPORT_DATABASE, messages, raw_messages
 from shared.clock import wall_clock
 from shared.database import open_engine, write_transaction
 from shared.database.schema import apply_migrations
-from tests.garant_up import GARANT, empty_environment, running
+from tests.kit.garant_up import GARANT, empty_environment, running
 
 _EMAILS, _ATTACHMENT_BYTES = 10_000, 200_000
 

@@ -53,7 +53,7 @@ from services.billing.tables import (
 from services.billing.transfers.jobs import plan_transfers
 from shared.calendar import add_months, day_start, local_date, month_of
 from shared.database import open_engine, read_transaction, wall_clock, write_transaction
-from tests.chosen_terms import keep_terms_in_billing
+from tests.kit.chosen_terms import keep_terms_in_billing
 
 ORIGINALS = 100
 """How many subscriptions billing writes itself."""

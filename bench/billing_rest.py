@@ -59,8 +59,8 @@ from shared.calendar import local_date
 from shared.database import migrate, open_engine, read_transaction, wall_clock, write_transaction
 from shared.kafka.topic_admin import ensure_topics
 from shared.settings import KafkaSettings
-from tests.broker import running_broker
-from tests.postgres_server import PostgresServer
+from tests.kit.broker import running_broker
+from tests.kit.postgres_server import PostgresServer
 
 PART = "billing-rest"
 _ASKED_EVERY_S = {"/live": 10, "/ready": 3, "/metrics": 15}

@@ -20,7 +20,7 @@ from bench.tickets import fill
 from garant.time import format_instant
 from services.support.tables import messages, raw_messages
 from shared.database import wall_clock, write_transaction
-from tests.support.helper import SetClock, api_client, email, serve_api, support_database
+from tests.services.support.kit.basics import SetClock, api_client, email, serve_api, support_database
 
 _PERSON = {"contact": "person-7"}
 _STEPS = [

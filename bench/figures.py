@@ -31,11 +31,12 @@ from services.support.settings import SupportSettings
 from shared.calendar import add_months, local_date, month_of
 from shared.clock import wall_clock
 from shared.runtime import logs
-from tests.billing.helper import billing_database
-from tests.commands.helper import TOKEN, serve_api
-from tests.console import console, portal
-from tests.databases import SetClock
-from tests.support.helper import support_database
+from tests.cli.kit.commands import TOKEN, serve_api
+from tests.kit.databases import SetClock
+from tests.services.billing.kit.basics import billing_database
+from tests.services.console.kit import console
+from tests.services.portal.kit import portal
+from tests.services.support.kit.basics import support_database
 
 PART = "figures"
 _ROUNDS = 5

@@ -53,9 +53,9 @@ from shared.settings import KafkaSettings
 from shared.topics import TOPIC_OF, UPTIME_CHANGES
 from shared.web.api import add_health, add_portal_routes, new_api
 from shared.web.support_client import SupportClient
-from tests.commands.helper import TOKEN, serve_api
-from tests.databases import SetClock, migrated_database
-from tests.status.projected_page import SILENT_AFTER, page_config
+from tests.cli.kit.commands import TOKEN, serve_api
+from tests.kit.databases import SetClock, migrated_database
+from tests.services.status.kit.projected_page import SILENT_AFTER, page_config
 
 _WEEKS = 57
 _TICKETS_EACH = 3

@@ -1,8 +1,8 @@
 """How many emails a second support ingests from a real mailbox: `python -m bench.intake [EMAILS] [KIND]`.
 
-The emails are put into the mailbox of a mail server of its own (`tests.mail.servers`) first; then time counts
-from the first connection until the last email is committed, in one process. KIND is sqlite (the default) or
-postgresql.
+The emails are put into the mailbox of a mail server of its own (`tests.kit.mail.servers`) first; then time
+counts from the first connection until the last email is committed, in one process. KIND is sqlite (the
+default) or postgresql.
 """
 
 from __future__ import annotations
@@ -23,10 +23,10 @@ from services.support.inbox.store import read_position
 from services.support.tables import messages, outbox, tickets
 from shared.database import read_transaction, wall_clock
 from shared.runtime import logs
-from tests.databases import SetClock
-from tests.mail.servers import mail_server
-from tests.support.helper import add_customers, email, mailbox_settings, support_database
-from tests.waiting import until
+from tests.kit.databases import SetClock
+from tests.kit.mail.servers import mail_server
+from tests.kit.waiting import until
+from tests.services.support.kit.basics import add_customers, email, mailbox_settings, support_database
 
 _MAILBOX = "bench"
 _TEXT = "The application has been slow since this morning.\r\n" * 40

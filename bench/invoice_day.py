@@ -52,11 +52,11 @@ from shared.database.long_lists import MAX_IN_QUERY
 from shared.kafka.topic_admin import ensure_topics
 from shared.requests.billing.imports import ImportRow
 from shared.settings import KafkaSettings
-from tests.billing.helper import credit, month_closed
-from tests.billing.invoice_kinds import SELLER
-from tests.broker import running_broker
-from tests.chosen_terms import keep_terms_in_billing
-from tests.databases import empty_url
+from tests.kit.broker import running_broker
+from tests.kit.chosen_terms import keep_terms_in_billing
+from tests.kit.databases import empty_url
+from tests.services.billing.kit.basics import credit, month_closed
+from tests.services.billing.kit.invoice_kinds import SELLER
 
 _ZONE = "Europe/Zurich"
 _LANGUAGES = ("de", "fr", "it", "en")

@@ -27,14 +27,14 @@ from sqlalchemy import Engine, text
 
 from cli.local.ports import HOST, free_port
 from services.support.tables import messages, outgoing_emails
-from tests.billing.helper import SetClock
-from tests.broker import running_broker
-from tests.faults.garant_processes import is_ready
-from tests.faults.service_environment import create_topics, kafka_environment
-from tests.faults.support_service import STAFF, count_rows
-from tests.mail.relay import Relay
-from tests.mail.servers import MailServer, mail_server
-from tests.support.helper import ANNA, OUR_SERVER, add_customers, support_database
+from tests.kit.broker import running_broker
+from tests.kit.mail.relay import Relay
+from tests.kit.mail.servers import MailServer, mail_server
+from tests.services.billing.kit.basics import SetClock
+from tests.services.support.kit.basics import ANNA, OUR_SERVER, add_customers, support_database
+from tests.system.faults.garant_processes import is_ready
+from tests.system.faults.service_environment import create_topics, kafka_environment
+from tests.system.faults.support_service import STAFF, count_rows
 
 _MB = 1_000_000
 

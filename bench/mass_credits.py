@@ -71,8 +71,8 @@ from shared.requests.billing.imports import ImportRow
 from shared.runtime import logs
 from shared.settings import KafkaSettings
 from shared.topics import CREDITS, DEADLINES, JOURNAL
-from tests.broker import running_broker
-from tests.databases import migrated_database
+from tests.kit.broker import running_broker
+from tests.kit.databases import migrated_database
 
 ZONE = BUILT_IN.zone
 _GRACE = BUILT_IN.support.news_grace_minutes * MINUTE

@@ -27,13 +27,13 @@ from cli.local.ports import HOST, accepts, free_port
 from cli.local.run_state import Run, read_run
 from cli.main import app
 from services.support.email.reading.parse_email import parse_email
-from tests.console.console import OWN
-from tests.console.crawler import signed_in_client
-from tests.garant_up import GARANT, STAFF, Garant, empty_environment, running
-from tests.local.test_move_in import mailbox_settings, vendors_server
-from tests.mail.relay import Relay
-from tests.mail.servers import mail_server
-from tests.waiting import eventually
+from tests.cli.local.test_move_in import mailbox_settings, vendors_server
+from tests.kit.garant_up import GARANT, STAFF, Garant, empty_environment, running
+from tests.kit.mail.relay import Relay
+from tests.kit.mail.servers import mail_server
+from tests.kit.waiting import eventually
+from tests.services.console.kit.console import OWN
+from tests.services.console.kit.crawler import signed_in_client
 
 _SETTLE_S, _REST_S, _SAMPLES = 150, 120, 12
 

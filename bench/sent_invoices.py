@@ -47,7 +47,7 @@ from services.support.settings import SupportSettings
 from shared.clock import wall_clock
 from shared.database import read_transaction, write_transaction
 from shared.requests.support.invoice_email import InvoiceEmail
-from tests.support.helper import support_database
+from tests.services.support.kit.basics import support_database
 
 _AT_ONCE = 10
 _NOT_COUNTED = 2 * _AT_ONCE

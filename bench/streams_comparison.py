@@ -32,7 +32,7 @@ from shared.kafka.blocking_reader import read_topic
 from shared.kafka.topic_admin import ensure_topics
 from shared.settings import KafkaSettings
 from shared.topics import PROBE_RESULTS, UPTIME_CHANGES
-from tests.broker import running_broker
+from tests.kit.broker import running_broker
 
 RESULTS: Mapping[int, int] = {250: 10_000_000, 1: 3_000_000}
 """How many results are read, by the size of their records."""

@@ -44,8 +44,8 @@ from services.support.tables import (
 from services.support.tickets.full_text import join_words
 from shared.database import wall_clock, write_transaction
 from shared.runtime import logs
-from tests.console.console import new_console, sign_in
-from tests.support.helper import TOKEN, SetClock, serve_api, support_database
+from tests.services.console.kit.console import new_console, sign_in
+from tests.services.support.kit.basics import TOKEN, SetClock, serve_api, support_database
 
 CUSTOMERS = 2_000
 _ACCOUNTS = [f"customer-{number}" for number in range(CUSTOMERS)]

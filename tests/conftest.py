@@ -19,8 +19,8 @@ from cli.local.ports import free_port
 from shared.kafka.topic_admin import ensure_topics
 from shared.locales.locale import format_for_country
 from shared.settings import KafkaSettings
-from tests.broken_steps import retry_set_aside
-from tests.broker import (
+from tests.kit.broken_steps import retry_set_aside
+from tests.kit.broker import (
     FEW_PARTITIONS,
     OUR_PREFIXES,
     broker_for_tests,
@@ -28,13 +28,13 @@ from tests.broker import (
     new_prefix,
     refuse_open_clients,
 )
-from tests.mail.relay import Relay
-from tests.mail.servers import MailServer, mail_server
-from tests.plugins.shared_servers import shared_server
-from tests.waiting import NO_QUIET_PERIOD
+from tests.kit.mail.relay import Relay
+from tests.kit.mail.servers import MailServer, mail_server
+from tests.kit.plugins.shared_servers import shared_server
+from tests.kit.waiting import NO_QUIET_PERIOD
 
 pytest_plugins = [
-    f"tests.plugins.{name}"
+    f"tests.kit.plugins.{name}"
     for name in (
         "selection",
         "shared_caches",

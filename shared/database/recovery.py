@@ -10,7 +10,7 @@ from __future__ import annotations
 from typing import Any
 
 REBUILT: dict[str, Any] = {"recovery": "rebuilt"}
-"""The table gets all its rows back from Kafka. tests/faults/test_restored_databases.py proves that."""
+"""The table gets all its rows back from Kafka. tests/system/faults/test_restored_databases.py proves that."""
 PARTLY_REBUILT: dict[str, Any] = {"recovery": "partly rebuilt"}
 """Some rows or columns come back from Kafka, the mailbox or another system. The rest is only in the dump."""
 PRIMARY: dict[str, Any] = {"recovery": "primary"}

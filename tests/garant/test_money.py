@@ -12,7 +12,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from garant.money import Amount, format_amount, format_exact, parse_amount, round_half_up
-from tests.source_files import sources
+from tests.kit.source_files import sources
 
 ROOT = Path(__file__).resolve().parents[2]
 

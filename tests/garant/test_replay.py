@@ -8,9 +8,9 @@ from click.testing import CliRunner
 from cli.main import app
 from garant.events.codec import encode
 from garant.replay import ReplayFailed, replay_file
-from tests.source_files import ROOT
+from tests.kit.source_files import ROOT
 
-GOLDEN = ROOT / "tests/audit/golden"
+GOLDEN = ROOT / "tests/services/audit/golden"
 
 pytestmark = pytest.mark.slow
 

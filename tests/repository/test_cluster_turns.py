@@ -10,9 +10,9 @@ pytestmark = pytest.mark.skipif(sys.platform != "linux", reason=".ci/run is for 
 
 @pytest.fixture(autouse=True)
 def on_a_third_commit(checkout):
-    (checkout.folder / "tests/cluster").mkdir(parents=True)
+    (checkout.folder / "tests/deploy/cluster").mkdir(parents=True)
     for name in ("backup", "upgrade"):
-        (checkout.folder / f"tests/cluster/test_{name}.py").touch()
+        (checkout.folder / f"tests/deploy/cluster/test_{name}.py").touch()
     for name in ("actionlint", "cc", "date", "docker", "go", "micromamba"):
         checkout.stand_in(name)
     checkout.stand_in("git", 'if [ "$1" = rev-list ]; then echo 3; else echo abcdef12 2027-01-01; fi')
@@ -27,7 +27,7 @@ def test_kind_makes_a_cluster_for_this_run_alone(checkout):
     create, test, delete = checkout.calls("kind", "make test-cluster")
     name, kubeconfig = create.split()[4], create.split()[6]
     assert create.startswith("kind create cluster --name garant-ci-")
-    assert test.endswith("tests/cluster/test_upgrade.py")
+    assert test.endswith("tests/deploy/cluster/test_upgrade.py")
     assert f"{kubeconfig}, python:3.14-slim-bookworm, kind load docker-image --name {name}\n" in done.stdout
     assert delete == f"kind delete cluster --name {name} --kubeconfig {kubeconfig}"
     assert not Path(kubeconfig).exists()

@@ -1,5 +1,5 @@
-"""Each HTTP API responds as its own OpenAPI document says, whatever is sent; tests/support has the test of
-support's."""
+"""Each HTTP API responds as its own OpenAPI document says, whatever is sent; tests/services/support has the
+test of support's."""
 
 from __future__ import annotations
 
@@ -9,10 +9,10 @@ from pathlib import Path
 import pytest
 from fastapi.testclient import TestClient
 
-from tests.billing.helper import book, credit
-from tests.databases import KINDS, SetClock, migrated_database
-from tests.shared.api_requests import check_response, send_random_requests
-from tests.shared.apis import APIS, DATABASES, TOKEN
+from tests.kit.databases import KINDS, SetClock, migrated_database
+from tests.services.billing.kit.basics import book, credit
+from tests.shared.kit.api_requests import check_response, send_random_requests
+from tests.shared.kit.apis import APIS, DATABASES, TOKEN
 
 SUBSCRIPTION = {
     "account": "A-1",

@@ -18,9 +18,9 @@ from fastapi.routing import iter_route_contexts
 from garant.client.endpoint import Endpoint
 from garant.client.reading import find_reader
 from shared.web.api import PORTAL_PREFIX
-from tests.shared.apis import APIS
-from tests.source_files import ROOT, module, read_product, sources
-from tests.upgrade.surface import api_routes, gather
+from tests.kit.source_files import ROOT, module, read_product, sources
+from tests.shared.kit.apis import APIS
+from tests.system.upgrade.surface import api_routes, gather
 
 pytestmark = pytest.mark.slow  # `make check` runs these, too
 

@@ -17,7 +17,7 @@ from garant.events.codec import (
     decode_probe_event,
     type_of,
 )
-from tests.sla.story import instant
+from tests.services.sla.kit.story import instant
 
 DEEP = b'{"type":"ClockAdvanced","deep":' + b"[" * 100_000 + b"]" * 100_000 + b"}"
 

@@ -24,7 +24,7 @@ from garant.events.codec import (
     encode,
     type_of,
 )
-from tests.sla.story import instant
+from tests.services.sla.kit.story import instant
 
 GOLDEN = Path(__file__).parent / "golden"
 EVENTS, EMITTED = ((GOLDEN / f"{name}.jsonl").read_bytes().splitlines() for name in ("events", "emitted"))

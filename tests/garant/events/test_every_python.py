@@ -24,7 +24,7 @@ from shared import calendar
 from tests.garant.events.mutations import replay_mutations
 
 ROOT = Path(__file__).parents[3]
-HOUR_24 = (ROOT / "tests/audit/golden/python314/hour-24.jsonl").read_bytes().splitlines()
+HOUR_24 = (ROOT / "tests/services/audit/golden/python314/hour-24.jsonl").read_bytes().splitlines()
 
 
 def test_damaged_events_of_every_type_keep_their_bytes() -> None:

@@ -20,7 +20,7 @@ from garant.events import AnyTermsPublished, TermsPublished, TermsPublishedV2, T
 from garant.events.codec import Undecodable, decode_event, encode
 from garant.events.terms_forms import LATEST_FORM, in_form
 from garant.terms import BUILT_IN, CreditTerms, Exact, OutageTerms, Plan, Terms
-from tests.sla.story import changed, started
+from tests.services.sla.kit.story import changed, started
 
 DAY = date(2027, 1, 1)
 

@@ -37,7 +37,7 @@ from shared.database import (
     upsert,
     write_transaction,
 )
-from tests.databases import KINDS, empty_url, migrated_database, postgres
+from tests.kit.databases import KINDS, empty_url, migrated_database, postgres
 
 stock = Table(
     "stock",

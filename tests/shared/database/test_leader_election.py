@@ -14,8 +14,8 @@ from sqlalchemy.exc import OperationalError
 from services.billing.tables import BILLING_DATABASE
 from shared.database import PUBLISHING, SENDING, leader_election, open_engine
 from shared.database.leader_election import leadership
-from tests.databases import KINDS, empty_url
-from tests.waiting import WITHIN_S, until
+from tests.kit.databases import KINDS, empty_url
+from tests.kit.waiting import WITHIN_S, until
 
 pytestmark = pytest.mark.needs("postgresql")
 

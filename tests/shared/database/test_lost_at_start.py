@@ -9,7 +9,7 @@ from cli.local.ports import free_port
 from shared.database import DatabaseUnusable, migrate
 from shared.restore import new_database
 from shared.settings import KafkaSettings
-from tests.databases import empty_url
+from tests.kit.databases import empty_url
 
 
 @pytest.mark.slow

@@ -13,7 +13,7 @@ from shared.kafka.publish import publish_events
 from shared.restore import new_database
 from shared.restore.new_database import NewDatabaseGate, had_database, is_new_database
 from shared.settings import KafkaSettings
-from tests.waiting import until
+from tests.kit.waiting import until
 
 EVENT = TargetStateChanged("app", 1_800_000_000_000, "up", 1_800_000_000_000, ())
 

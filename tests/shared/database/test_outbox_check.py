@@ -22,9 +22,9 @@ from shared.database import event_outbox, read_transaction, wall_clock, write_tr
 from shared.database.outbox_check import DatabaseOutOfSync, compare_with_log
 from shared.settings import KafkaSettings
 from shared.topics import SUBSCRIPTION_EVENTS, Topic
-from tests.billing.helper import billing_database, started
-from tests.broken_steps import break_for
-from tests.ordered_producer import ordered_producer
+from tests.kit.broken_steps import break_for
+from tests.kit.ordered_producer import ordered_producer
+from tests.services.billing.kit.basics import billing_database, started
 
 NewDatabase = Callable[[], Engine]
 

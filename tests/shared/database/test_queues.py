@@ -32,8 +32,8 @@ from shared.database.queues import (
     take_results,
 )
 from shared.web.support_client import SupportAway, SupportFailed
-from tests.databases import KINDS, SetClock, empty_url
-from tests.waiting import WITHIN_S, until
+from tests.kit.databases import KINDS, SetClock, empty_url
+from tests.kit.waiting import WITHIN_S, until
 
 NOW = 1_000
 NEVER_S = 3_600.0

@@ -1,4 +1,4 @@
-"""Every table says what a restore gives back. tests/faults/test_restored_databases.py checks that."""
+"""Every table says what a restore gives back. tests/system/faults/test_restored_databases.py checks that."""
 
 import pytest
 from sqlalchemy import Table

@@ -15,9 +15,9 @@ from sqlalchemy import Engine, delete, update
 from services.billing.tables import BILLING_DATABASE, counters
 from shared.database import migrate, next_number, open_engine, write_transaction
 from shared.database.write_guard import DatabaseReplaced, WriteGuard
-from tests.billing.helper import billing_database
-from tests.databases import KINDS, recorded_statements
-from tests.postgres_server import PostgresServer
+from tests.kit.databases import KINDS, recorded_statements
+from tests.kit.postgres_server import PostgresServer
+from tests.services.billing.kit.basics import billing_database
 
 ON_BOTH = pytest.mark.parametrize("kind", KINDS)
 

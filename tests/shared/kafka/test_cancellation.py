@@ -21,8 +21,8 @@ from shared.kafka.publish import service_broker
 from shared.kafka.topic_reader import follow_partitions
 from shared.settings import KafkaSettings
 from shared.topics import REJECTED
-from tests.source_files import Source, read_product
-from tests.waiting import until
+from tests.kit.source_files import Source, read_product
+from tests.kit.waiting import until
 
 ENDS_WITHIN_S = 30
 

@@ -30,8 +30,8 @@ from shared.kafka.topic_reader import (
 )
 from shared.settings import KafkaSettings
 from shared.topics import TICKET_EVENTS
-from tests.librdkafka import CODECS, Raw, open_producer, produce, send, wait_for_markers
-from tests.waiting import WITHIN_S
+from tests.kit.librdkafka import CODECS, Raw, open_producer, produce, send, wait_for_markers
+from tests.kit.waiting import WITHIN_S
 
 
 def records(name, count=3, partition=0):

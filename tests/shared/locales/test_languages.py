@@ -10,7 +10,7 @@ import pytest
 from cli.commands.settings import set_settings
 from garant.choices import LANGUAGES
 from shared.user_input.words import read_language
-from tests.source_files import PACKAGES, ROOT
+from tests.kit.source_files import PACKAGES, ROOT
 
 
 def product_files(pattern: str) -> list[Path]:

@@ -14,7 +14,7 @@ from garant.time import MINUTE, parse_instant
 from shared.locations.formats import FORMATS, read_call
 from shared.locations.monitors import MAX_ALERTS, TEST_PREFIX, Report, add_report, find_missed_spans
 from shared.locations.setup import describe_setup
-from tests.locations.receiver import location
+from tests.services.probe.kit.receiver import location
 
 START = parse_instant("2026-11-01T09:30:00Z")
 END = START + 5 * MINUTE

@@ -8,9 +8,9 @@ import yaml
 
 from cli.local.ports import free_port
 from shared.locations.monitors import Report
-from tests.monitor_calls import receiving_calls
-from tests.plugins.selection import find_program
-from tests.waiting import eventually
+from tests.kit.monitor_calls import receiving_calls
+from tests.kit.plugins.selection import find_program
+from tests.kit.waiting import eventually
 
 pytestmark = pytest.mark.needs("gatus")
 NAME = "L'épicerie: [shop]"

@@ -5,7 +5,7 @@ from __future__ import annotations
 import subprocess
 import sys
 
-from tests.failpoints import POINTS, ROOT
+from tests.kit.failpoints import POINTS, ROOT
 
 PROGRAM = """
 from shared.runtime.failpoints import failpoint

@@ -16,7 +16,7 @@ from services.probe.configuration.authorities import list_authorities
 from shared.security.certificate_sources import CertificateFile, TlsServer
 from shared.security.certificate_watch import Expiry, read_expiries
 from shared.service.certificates import list_common_sources
-from tests.certificates import NOW, authority_pem, issue
+from tests.kit.certificates import NOW, authority_pem, issue
 from tests.shared.database.test_database_certificate import tls_server
 
 OLD, NEW = trustme.CA(), trustme.CA()

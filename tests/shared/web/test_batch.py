@@ -15,9 +15,9 @@ from services.billing.api import build_api
 from services.console.lookups import batch as console_batch
 from services.console.lookups.batch import Batch
 from services.console.pages.context import PageContext
-from tests.billing.helper import RULES, Billing, billing_database
-from tests.commands.helper import TOKEN, serve_api
-from tests.databases import SetClock
+from tests.cli.kit.commands import TOKEN, serve_api
+from tests.kit.databases import SetClock
+from tests.services.billing.kit.basics import RULES, Billing, billing_database
 
 
 @pytest.fixture

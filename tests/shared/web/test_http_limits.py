@@ -22,7 +22,7 @@ from shared.database import open_engine
 from shared.service.health import Server
 from shared.web import limits as http_limits
 from shared.web.limits import MAX_BODY_BYTES, limit_bodies
-from tests.shared.apis import APIS, TOKEN, build_billing_api
+from tests.shared.kit.apis import APIS, TOKEN, build_billing_api
 
 READ = "it reads"
 CHUNKED = ("transfer-encoding", "chunked")

@@ -15,7 +15,7 @@ from shared.web.oauth import (
     TokenRefused,
     TokenUnavailable,
 )
-from tests.token_server import CLIENT_ID, CLIENT_SECRET, service_account_key, token_server
+from tests.kit.token_server import CLIENT_ID, CLIENT_SECRET, service_account_key, token_server
 
 
 @pytest.fixture

@@ -5,7 +5,7 @@ than applying a probe result. A run keeps only offsets, timestamps and values, a
 other fields are needed. The client and `TopicReader` still handle positions, pauses and errors.
 
 This relies on the internals of aiokafka (`PartitionRecords`), so pyproject.toml pins its version.
-tests/sla/test_record_runs.py compares the result with that of the unmodified client.
+tests/services/sla/runtime/test_record_runs.py compares the result with that of the unmodified client.
 """
 
 from __future__ import annotations

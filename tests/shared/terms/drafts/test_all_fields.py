@@ -20,7 +20,7 @@ from shared.terms.drafts.preview import compare_terms
 from shared.terms.drafts.template import file_fields, format_yaml
 from shared.terms.drafts.traps import find_currency_traps, find_traps
 from shared.user_input.yaml_text import ConfigurationInvalid
-from tests.commands.helper import garant
+from tests.cli.kit.commands import garant
 
 TERMS = Path(__file__).with_name("all_fields.yaml").read_text()
 ALL_WEEK = json.dumps(dict.fromkeys(WEEKDAYS, "24h"))

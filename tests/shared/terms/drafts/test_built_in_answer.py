@@ -16,11 +16,11 @@ from services.support.api import build_api
 from services.support.settings import SupportSettings
 from shared.database import wall_clock
 from shared.web.support_client import SupportClient
-from tests.commands.helper import TOKEN, garant, refusal, run, serve_api
-from tests.shared.terms.drafts.status_api import serve_terms
-from tests.status.terms.test_plans_in_use import GOLD, journal_of
-from tests.stored_terms import store_terms
-from tests.support.helper import support_database
+from tests.cli.kit.commands import TOKEN, garant, refusal, run, serve_api
+from tests.kit.stored_terms import store_terms
+from tests.services.status.registry.terms.test_plans_in_use import GOLD, journal_of
+from tests.services.support.kit.basics import support_database
+from tests.shared.kit.status_api import serve_terms
 
 OLDEST, LATER = GOLD.starts_on, GOLD.starts_on + timedelta(days=1)
 

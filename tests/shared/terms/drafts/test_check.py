@@ -13,7 +13,7 @@ from shared.terms.drafts.findings import WARNING_NAMES
 from shared.terms.drafts.preview import request_body
 from shared.terms.drafts.template import file_fields, format_yaml
 from shared.terms.drafts.terms_file import read_terms_file
-from tests.commands.helper import run
+from tests.cli.kit.commands import run
 
 pytestmark = pytest.mark.usefixtures("clean_environment")
 

@@ -17,8 +17,8 @@ from garant.terms import Terms
 from shared.terms.drafts.draft_json import Draft
 from shared.terms.drafts.preview import request_body
 from shared.terms.drafts.template import file_fields
-from tests.commands.helper import garant, refusal, serve_api
-from tests.own_words import WORDS
+from tests.cli.kit.commands import garant, refusal, serve_api
+from tests.kit.own_words import WORDS
 from tests.shared.terms.drafts.test_publish import published
 
 __all__ = ["published"]

@@ -35,7 +35,7 @@ from shared.terms.drafts.template import file_fields, format_yaml
 from shared.terms.drafts.traps import find_traps
 from shared.terms.drafts.zones import suggest_zone
 from shared.user_input.yaml_text import ConfigurationInvalid
-from tests.commands.helper import garant, run
+from tests.cli.kit.commands import garant, run
 
 TERMS = """\
 version: v2

@@ -26,12 +26,12 @@ from shared.terms.drafts.template import format_yaml
 from shared.terms.drafts.traps import find_traps
 from shared.terms.wording.locale import terms_locale
 from shared.user_input.yaml_text import ConfigurationInvalid
-from tests.commands.helper import TOKEN, garant, serve_api
-from tests.oracle.compare import replay_with_product, replay_with_restarts
-from tests.oracle.random_v3_histories import v3_history
-from tests.own_words import EXCLUSIONS, WORDS, clause, with_words
-from tests.shared.terms.drafts.status_api import serve_terms
-from tests.support.helper import support_database
+from tests.cli.kit.commands import TOKEN, garant, serve_api
+from tests.kit.own_words import EXCLUSIONS, WORDS, clause, with_words
+from tests.services.support.kit.basics import support_database
+from tests.shared.kit.status_api import serve_terms
+from tests.system.oracle.compare import replay_with_product, replay_with_restarts
+from tests.system.oracle.random_v3_histories import v3_history
 
 
 def draft(terms):

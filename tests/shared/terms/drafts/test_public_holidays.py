@@ -15,7 +15,7 @@ from shared.terms.drafts.public_holidays import (
     read_region,
     suggest_regions,
 )
-from tests.commands.helper import garant, run
+from tests.cli.kit.commands import garant, run
 
 
 def holidays_of(region, year, week=BUILT_IN.support.week, language="en"):

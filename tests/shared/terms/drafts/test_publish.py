@@ -22,10 +22,10 @@ from services.support.api import build_api as build_support_api
 from services.support.settings import SupportSettings
 from shared.database import wall_clock
 from shared.terms.drafts.preview import request_body
-from tests.billing.helper import RULES, billing_database
-from tests.commands.helper import TOKEN, garant, refusal, run, serve_api
-from tests.shared.terms.drafts.status_api import serve_terms
-from tests.support.helper import support_database
+from tests.cli.kit.commands import TOKEN, garant, refusal, run, serve_api
+from tests.services.billing.kit.basics import RULES, billing_database
+from tests.services.support.kit.basics import support_database
+from tests.shared.kit.status_api import serve_terms
 
 
 @pytest.fixture

@@ -14,7 +14,7 @@ from garant.events import TermsPublishedV2
 from garant.terms import BUILT_IN, Plan, QuotaTerms
 from shared.terms.drafts.preview import preview_terms
 from shared.terms.drafts.quota_currency import find_quota_mismatch
-from tests.commands.helper import serve_api
+from tests.cli.kit.commands import serve_api
 
 
 @pytest.mark.parametrize(

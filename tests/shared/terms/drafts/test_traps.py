@@ -36,7 +36,7 @@ from shared.terms.drafts.example_credits import PRICE, outage_credit
 from shared.terms.drafts.findings import CONTRADICTIONS, TRAPS
 from shared.terms.drafts.shapes import SHAPES
 from shared.terms.drafts.traps import find_date_traps, find_traps
-from tests.sla.story import Story, granted, lasting, started
+from tests.services.sla.kit.story import Story, granted, lasting, started
 
 
 def tiers(*pairs):

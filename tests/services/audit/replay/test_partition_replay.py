@@ -1,0 +1,120 @@
+"""Partitions are replayed on all cores, with the same result as one after another in one process."""
+
+from __future__ import annotations
+
+import io
+import os
+import signal
+import subprocess
+import sys
+from collections.abc import Iterator
+from functools import partial
+
+import pytest
+from msgspec import Struct
+
+from cli.audit.replay import PartitionOutput
+from services.sla.audit.partition_replay import replay_partitions
+from services.sla.audit.worker_processes import ProcessKilled, run_tasks
+from services.sla.projections.engine.sla_projection import JournalCorrupted
+from shared.kafka.blocking_reader import Record
+from tests.services.sla.kit.story import Story, close_month, corrected, november
+
+
+class JournalInMemory(Struct):
+    """A journal with these entries, partition by partition."""
+
+    partitions: list[list[bytes]]
+
+    def partition_sizes(self) -> dict[int, int]:
+        return {partition: len(entries) for partition, entries in enumerate(self.partitions)}
+
+    def read_partition(self, partition: int, start: int = 0) -> Iterator[Record]:
+        for offset, entry in enumerate(self.partitions[partition]):
+            if offset >= start:
+                yield Record(partition, offset, 0, None, entry, {})
+
+
+def month_with_outage(day: int) -> Story:
+    story = november((f"2026-11-{day} 00:00", f"2026-11-{day + 2} 00:00"))
+    close_month(story)
+    return story
+
+
+def replay_output(journal: JournalInMemory, processes: int) -> tuple[bytes, dict[int, bytes]]:
+    """The events that are written, and each partition's digest."""
+    out, digests = io.BytesIO(), {}
+    ordered = PartitionOutput(range(len(journal.partitions)), out)
+    for partition, replayed in replay_partitions(journal, journal.partition_sizes(), processes=processes):
+        if replayed is None:
+            ordered.end(partition)
+        else:
+            ordered.write(partition, replayed.events)
+            digests[partition] = replayed.digest
+    return out.getvalue(), digests
+
+
+@pytest.mark.slow
+def test_several_processes_give_the_same_bytes_and_digests_as_one() -> None:
+    journal = JournalInMemory([month_with_outage(day).entries * 300 for day in range(10, 16)] + [[]])
+    output, digests = replay_output(journal, processes=1)
+    assert output.count(b"CreditGranted") == 6
+    assert len(set(digests.values())) == 7
+    assert replay_output(journal, processes=3) == (output, digests)
+
+
+@pytest.mark.parametrize("with_late", [True, False])
+def test_late_facts_are_found_only_for_those_who_want_them(with_late: bool) -> None:
+    story = month_with_outage(10)
+    story.record(corrected("2026-11-10 00:00", "2026-11-12 00:00", "up"))
+    journal = JournalInMemory([story.entries])
+    results = replay_partitions(journal, journal.partition_sizes(), processes=1, with_late=with_late)
+    assert any(one and one.late for _, one in results) == with_late
+
+
+def test_events_of_later_partitions_wait_for_those_before() -> None:
+    out = io.BytesIO()
+    ordered = PartitionOutput([0, 1, 2, 3], out)
+    ordered.write(2, [b"2"])
+    ordered.write(1, [b"1"])
+    ordered.end(1)
+    ordered.write(0, [b"0"])
+    assert out.getvalue() == b"0\n"
+    ordered.end(0)
+    assert out.getvalue() == b"0\n1\n2\n"
+    ordered.write(2, [b"2, too"])
+    ordered.end(3)
+    ordered.end(2)
+    assert out.getvalue() == b"0\n1\n2\n2, too\n"
+
+
+@pytest.mark.slow
+def test_an_error_in_one_partition_ends_the_replay() -> None:
+    journal = JournalInMemory([[b"torn"], month_with_outage(10).entries])
+    with pytest.raises(JournalCorrupted, match="offset 0 is not a journal entry"):
+        replay_output(journal, processes=2)
+
+
+@pytest.mark.slow
+def test_a_killed_process_is_an_error_and_no_end() -> None:
+    with pytest.raises(ProcessKilled, match="was killed"):
+        list(run_tasks([partial(_kill_process, 1), partial(_kill_process, 2)], processes=2))
+
+
+def _kill_process(number: int) -> Iterator[int]:
+    yield number
+    os.kill(os.getpid(), signal.SIGKILL)
+
+
+@pytest.mark.slow
+def test_idle_helper_processes_end_and_come_back_for_the_next_task() -> None:
+    script = """
+import functools, psutil, time
+from services.sla.audit import worker_processes
+worker_processes._IDLE_S = 0.01
+for _ in range(2):
+    assert list(worker_processes.run_tasks([functools.partial(iter, [7])], 2, ())) == [(0, 7), (0, None)]
+    while psutil.Process().children():
+        time.sleep(0.01)
+"""
+    subprocess.run([sys.executable, "-c", script], check=True, timeout=120)

@@ -1,0 +1,68 @@
+"""For the tests of emails that we send: examples of them, and what the outbox says of them."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import trustme
+from sqlalchemy import Connection, Engine
+
+from garant.client.support.outbox import ListedEmail
+from services.support.email.sending.outbox import list_emails, queue_email
+from services.support.email.writing.compose_email import Email, make_message_id
+from shared.database import read_transaction, wall_clock, write_transaction
+from tests.services.support.kit.basics import ANNA, OUR_ADDRESS
+
+EMAIL = Email(
+    message_id="<reply.T-1@garant.example>",
+    sender_name="Garant, Support",
+    sender=OUR_ADDRESS,
+    to_name='Zoë "Z" O\'Hara',
+    to="zoe@demo.example",
+    subject="Ihre Anfrage T-1: Störung – gemeldet",
+    text="Guten Tag\n\nWir haben Ihre Meldung.\n.\n--\nGarant\n",
+    date_ms=1_767_225_599_999,
+    html="<p>Guten Tag</p>",
+    references=("<x0@demo.example>", "<x1@demo.example>"),
+    headers=(("Auto-Submitted", "auto-replied"), ("X-Ticket", "T-1")),
+)
+
+
+def outgoing_email(name: str, to: str = ANNA, date_ms: int = 1_700_000_000_000) -> Email:
+    """An email about NAME."""
+    message_id = make_message_id("test", name, "garant.example")
+    return Email(message_id, "Garant", OUR_ADDRESS, "", to, f"About {name}", "Hello.", date_ms)
+
+
+def queue(connection: Connection, now: int, name: str = "one", to: str = ANNA, **more: str) -> bool:
+    """Queue the email about NAME with the id `test/NAME`."""
+    email = outgoing_email(name, to, now)
+    return queue_email(connection, f"test/{name}", "test", email, **{"contact": "anna", **more})
+
+
+def queue_all(engine: Engine, *names: str) -> None:
+    """Queue emails to Anna in one transaction."""
+    with write_transaction(engine) as connection:
+        for name in names:
+            queue(connection, wall_clock(), name)
+
+
+def read_outbox(engine: Engine) -> dict[str, ListedEmail]:
+    """Every email in the outbox, by name."""
+    with read_transaction(engine) as connection:
+        return {one.id.removeprefix("test/"): one for one in list_emails(connection)}
+
+
+def read_states(engine: Engine) -> dict[str, str]:
+    """The state of each email."""
+    return {name: email.state for name, email in read_outbox(engine).items()}
+
+
+def make_certificate(certificate: Path) -> Path:
+    """Make a certificate for localhost; returns its file, with the key. Whoever trusts what is written to
+    `certificate` trusts it."""
+    authority = trustme.CA()
+    authority.cert_pem.write_to_path(certificate)
+    key = certificate.with_suffix(".key")
+    authority.issue_cert("localhost").private_key_and_cert_chain_pem.write_to_path(key)
+    return key
