@@ -120,6 +120,7 @@ test-installed: $(STAMP) ## Install garant and garant-client from wheels and git
 .PHONY: test-platform
 test-platform: $(STAMP) ## Test chart, alerts, dashboards, Prometheus locations and connectors (needs the programs that CONTRIBUTING.md names)
 	$(BIN)/pytest -n $(WORKERS) --dist loadfile $(PLATFORM)
+	GARANT_TEST_STRIPE=http $(BIN)/pytest -n $(WORKERS) --dist loadfile tests/services/billing/stripe_sync
 
 .PHONY: test-cluster
 test-cluster: $(STAMP) ## Test images and chart with Docker and the Kubernetes of KUBECONFIG (docs/operations/prove-it.md)
@@ -135,8 +136,8 @@ check: $(STAMP) ## Check format, lint, types, import rules, texts, documents, an
 	$(BIN)/ruff check .
 	$(BIN)/mypy
 	$(BIN)/python -m tests.repository.template_types
-	$(BIN)/pytest tests/repository/test_import_rules.py tests/repository/test_library_internals.py tests/repository/test_dependencies.py \
-	  tests/system/upgrade/test_surface.py tests/system/upgrade/test_migrations.py tests/repository/test_texts.py tests/repository/docs \
+	$(BIN)/pytest $(addprefix tests/repository/,test_import_rules.py test_test_folders.py test_library_internals.py \
+	  test_dependencies.py test_texts.py docs) tests/system/upgrade/test_surface.py tests/system/upgrade/test_migrations.py \
 	  tests/garant/client/test_endpoints.py
 	$(BIN)/pytest tests/services/sla/projections -m 'not hypothesis' --cov=services/sla/projections \
 	  --cov-report=term-missing:skip-covered --cov-fail-under=100

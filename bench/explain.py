@@ -48,7 +48,7 @@ _TURNS = 3
 _ENTRIES_AT_ONCE = 5_000
 
 
-class Installation:
+class CreditedJournal:
     """The journal and the credits, as the SLA service leaves them."""
 
     def __init__(self, settings: KafkaSettings, writer: Executor) -> None:
@@ -121,12 +121,12 @@ def measure(settings: KafkaSettings, subscriptions: int) -> Iterator[dict[str, A
     with ProcessPoolExecutor(1, get_context("spawn")) as writer:
         for number, (what, history) in enumerate(years.items()):
             own = settings.model_copy(update={"prefix": f"{settings.prefix}{number}-"})
-            installation = Installation(own, writer)
+            installation = CreditedJournal(own, writer)
             installation.record(history)
             yield _measure(installation, what)
 
 
-def _measure(installation: Installation, what: str) -> dict[str, Any]:
+def _measure(installation: CreditedJournal, what: str) -> dict[str, Any]:
     settings, credits = installation.settings, installation.credits
     writer_cpu_s = installation.finish_checkpoints()
     ((revised, _),) = Counter(one.credit for one in credits).most_common(1)

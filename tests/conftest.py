@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import sys
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from pathlib import Path
 
 import pytest
@@ -28,6 +28,7 @@ from tests.kit.broker import (
     new_prefix,
     refuse_open_clients,
 )
+from tests.kit.fixture_types import StartKafka, StartMail
 from tests.kit.mail.relay import Relay
 from tests.kit.mail.servers import MailServer, mail_server
 from tests.kit.plugins.shared_servers import shared_server
@@ -48,6 +49,9 @@ pytest_plugins = [
     )
 ]
 
+_SERVICES = ("audit", "billing", "console", "portal", "probe", "sla", "status", "support")
+pytest.register_assert_rewrite("tests.cli.kit", *(f"tests.services.{name}.kit" for name in _SERVICES))
+
 for _client in (KafkaAdminClient, KafkaConsumer, KafkaProducer):  # two seconds are too few on a busy machine
     _client.DEFAULT_CONFIG["api_version_auto_timeout_ms"] = 30_000
 KafkaProducer.DEFAULT_CONFIG["retries"] = 300  # a new topic has no leader for a while
@@ -65,9 +69,6 @@ ports.HIGHEST = ports.LOWEST + 1_500
 os.environ.update(NO_QUIET_PERIOD)
 
 _console = Console(file=sys.__stderr__)
-
-StartKafka = Callable[..., LocalKafka]
-StartMail = Callable[..., MailServer]
 
 
 @pytest.fixture(autouse=True)

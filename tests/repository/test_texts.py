@@ -6,19 +6,15 @@ import re
 from functools import cache
 from importlib.resources import files
 from pathlib import Path
-from string import Formatter
 
 import pytest
 
 from garant.choices import LANGUAGES, Language
 from shared.locales.locale import read_translations
 from shared.terms.fields.lookup import all_fields
+from tests.repository.kit.translations import fields
 
 FOLDERS = sorted(folder.name for folder in files("services.console").joinpath("templates").iterdir())
-
-
-def fields(text: str) -> set[str]:
-    return {name for _, name, _, _ in Formatter().parse(text) if name}
 
 
 @pytest.mark.parametrize("language", LANGUAGES)

@@ -32,8 +32,8 @@ from shared.database import DatabaseConfig, read_transaction, wall_clock, write_
 from shared.database.event_outbox import EventOutbox
 from shared.database.outbox_check import DatabaseOutOfSync, compare_with_log
 from shared.settings import KafkaSettings
+from tests.cli.kit.archives import publish
 from tests.kit.databases import SetClock, migrated_database
-from tests.kit.ordered_producer import ordered_producer
 from tests.services.billing.kit.basics import RULES, Billing, book, credit, started
 
 NewDatabase = Callable[[DatabaseConfig], Engine]
@@ -53,20 +53,6 @@ def new_database(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Ne
             return engine
 
         yield create
-
-
-def publish(kafka: KafkaSettings, engine: Engine, *outboxes: EventOutbox) -> None:
-    """Publishes what is in the outboxes."""
-    producer = ordered_producer(kafka.bootstrap)
-    for outbox in outboxes:
-        with write_transaction(engine) as connection:
-            events = outbox.read_unsent(connection)
-            for one in events:
-                headers = [(name, text.encode()) for name, text in one.headers.items()]
-                producer.send(kafka.topic(outbox.topic), key=one.key, value=one.value, headers=headers)
-            producer.flush()
-            outbox.mark_sent(connection, [one.sequence for one in events], wall_clock)
-    producer.close()
 
 
 def unsent(engine: Engine, outbox: EventOutbox) -> list[tuple[int, Event | BillingEvent]]:

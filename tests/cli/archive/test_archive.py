@@ -4,133 +4,45 @@ that cannot be restored exactly is refused before anything is written."""
 from __future__ import annotations
 
 import asyncio
-import json
-import time
-import uuid
 from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import Any, NamedTuple
 
 import pytest
 from aiokafka import AIOKafkaProducer
-from click.testing import CliRunner
-from kafka import KafkaAdminClient, KafkaConsumer, TopicPartition
+from kafka import TopicPartition
 
 from cli.archive import restore_archive
 from cli.archive.manifest import MANIFEST, read_manifest
 from cli.archive.read_archive import ArchivedJournal, check_files, check_records
 from cli.archive.storage import Storage
-from cli.main import app
-from garant.errors import OperatorError
-from garant.events import CheckOutcome, ProbeResults
-from garant.events.codec import encode
-from garant.time import DAY, Instant
+from garant.time import DAY
 from shared.kafka.blocking_reader import partition_offsets, read_topic
 from shared.kafka.topic_admin import describe_topic_settings, ensure_topics
 from shared.settings import KafkaSettings
 from shared.topics import JOURNAL, PROBE_RESULTS, TERMS_EVENTS, TICKET_EVENTS, TOPICS, UPTIME_CHANGES, Topic
-from tests.cli.audit.test_journal_replay import save_snapshot
+from tests.cli.kit.archives import (
+    NOW,
+    RESULTS,
+    Garant,
+    archive,
+    everything,
+    garant,
+    one_line,
+    other,
+    put,
+)
 from tests.cli.kit.s3_server import S3Server
-from tests.kit.ordered_producer import ordered_producer
+from tests.cli.kit.snapshots import save_snapshot
 from tests.system.faults.small_disk import SmallDisk, mounted, small_disk
 from tests.system.faults.two_outages import delete_records
 
-Garant = Callable[..., "Ran"]
-RESULTS = encode(
-    ProbeResults(
-        "zurich",
-        Instant(1_798_000_000_000),
-        tuple(CheckOutcome(f"target-{number}", "icmp", "up", 900 + number, None) for number in range(20)),
-    )
-)
-
-
-class Ran(NamedTuple):
-    """The output of a command, and its error message."""
-
-    stdout: str
-    error: str
-
-
-@pytest.fixture
-def garant(topics: KafkaSettings, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Garant:
-    """Runs a command in this process, which does not take seconds to start."""
-    monkeypatch.setenv("GARANT_HOME", str(tmp_path / "home"))
-
-    def run(*arguments: str) -> Ran:
-        result = CliRunner().invoke(app, arguments)
-        if isinstance(result.exception, OperatorError):
-            return Ran(result.stdout, str(result.exception))
-        assert result.exit_code == 0, result.output + repr(result.exception)
-        return Ran(result.stdout, "")
-
-    return run
-
-
-@pytest.fixture
-def archive(tmp_path: Path) -> str:
-    return str(tmp_path / "archive")
+__all__ = ["archive", "garant", "other"]
 
 
 @pytest.fixture
 def disk(tmp_path: Path) -> Iterator[SmallDisk]:
     with small_disk(tmp_path / "disk", 4) as mounted_disk:
         yield mounted_disk
-
-
-@pytest.fixture
-def other(topics: KafkaSettings, monkeypatch: pytest.MonkeyPatch) -> Iterator[Callable[[], KafkaSettings]]:
-    """Moves the environment to another, empty installation on the broker."""
-    prefix = f"t{uuid.uuid4().hex[:10]}-"
-
-    def move() -> KafkaSettings:
-        monkeypatch.setenv("GARANT_KAFKA_PREFIX", prefix)
-        return KafkaSettings()
-
-    yield move
-    admin = KafkaAdminClient(bootstrap_servers=topics.bootstrap)
-    admin.delete_topics([name for name in admin.list_topics() if name.startswith(prefix)])
-    admin.close()
-
-
-NOW = time.time_ns() // 1_000_000
-"""Of records that belong into one day's file."""
-
-
-def put(settings: KafkaSettings, topic: Topic, count: int, **more: Any) -> None:
-    producer = ordered_producer(settings.bootstrap)
-    for number in range(count):
-        value = more.get("value", json.dumps({"type": "Stranger", "number": number}).encode())
-        producer.send(
-            settings.topic(topic),
-            key=more.get("key", b"k"),
-            value=value,
-            partition=more.get("partition", 0),
-            headers=more.get("headers", []),
-            timestamp_ms=more.get("timestamp_ms"),
-        )
-    producer.flush()
-    producer.close()
-
-
-def everything(settings: KafkaSettings) -> dict[str, list[tuple[Any, ...]]]:
-    """Every record of every topic of history as the broker has it."""
-    consumer = KafkaConsumer(bootstrap_servers=settings.bootstrap, enable_auto_commit=False)
-    found: dict[str, list[tuple[Any, ...]]] = {}
-    for topic in TOPICS:
-        if topic.compacted:
-            continue
-        for partition in range(settings.partitions(topic)):
-            place = TopicPartition(settings.topic(topic), partition)
-            consumer.assign([place])
-            consumer.seek_to_beginning(place)
-            end, mine = consumer.end_offsets([place])[place], []
-            while consumer.position(place) < end:
-                for one in consumer.poll(timeout_ms=500).get(place, ()):
-                    mine.append((one.offset, one.timestamp, one.key, one.value, tuple(one.headers)))
-            found[f"{topic.name}/{partition}"] = mine
-    consumer.close()
-    return found
 
 
 def files_of(archive: str, topic: Topic) -> list[str]:
@@ -264,12 +176,6 @@ def test_on_a_full_disk_the_archive_stays_as_it_was_and_continues_with_room(
     assert "3 new records, 8 in total" in garant("archive", "write", archive).stdout
     assert "Complete and undamaged" in garant("archive", "verify", archive, "--records").stdout
     assert len(files_of(archive, TICKET_EVENTS)) == 1
-
-
-def one_line(run: Ran) -> str:
-    assert run.error
-    assert "\n" not in run.error
-    return run.error
 
 
 def test_nothing_is_restored_to_topics_that_have_had_records(

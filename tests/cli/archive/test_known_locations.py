@@ -18,8 +18,7 @@ from garant.time import DAY
 from shared.kafka.blocking_reader import partition_offsets
 from shared.settings import KafkaSettings
 from shared.topics import TICKET_EVENTS, TOPICS
-from tests.cli.archive.test_archive import NOW, Garant, archive, garant, one_line, put  # noqa: F401 - fixtures
-from tests.cli.archive.test_repair import files, flip_a_bit
+from tests.cli.kit.archives import NOW, Garant, archive, files, flip_a_bit, garant, one_line, put  # noqa: F401 - fixtures
 from tests.kit.waiting import eventually
 from tests.system.faults.two_outages import delete_records
 

@@ -35,8 +35,8 @@ from shared.restore.notes import read_unreported
 from shared.restore.watch import RestoreWatch
 from shared.topics import LEAVERS
 from shared.web.support_client import SupportClient
-from tests.cli.commands.test_erasure import ADDRESS, CLOCK, EVERYWHERE, OTHER, engines, find  # noqa: F401
 from tests.cli.kit.commands import TOKEN, garant, garant_json
+from tests.cli.kit.erasure import ADDRESS, CLOCK, EVERYWHERE, OTHER, engines, find  # noqa: F401
 from tests.cli.kit.secure_billing import SUBSCRIPTION
 from tests.kit.broker import delete_topics
 from tests.kit.databases import SetClock
@@ -49,7 +49,7 @@ from tests.services.support.kit.outgoing_emails import EMAIL
 SERVICES = ("billing", "status", "support")
 
 
-class Installation:
+class WatchedDatabases:
     """The three databases of `engines`, with their dumps and their watches."""
 
     def __init__(self, engines, kafka):  # noqa: F811
@@ -115,7 +115,7 @@ def _keep_clock(monkeypatch):
 
 @pytest.fixture
 def garant_at(engines, kafka_settings):  # noqa: F811
-    installation = Installation(engines, kafka_settings)
+    installation = WatchedDatabases(engines, kafka_settings)
     ensure_topics(kafka_settings)
     yield installation
     for dump in installation.dumps.values():
@@ -356,7 +356,7 @@ def test_a_restore_is_noticed_although_the_clock_was_once_ahead(garant_at):
 @pytest.mark.parametrize("error", [NoToken, BrokerRefused, ConnectionError])
 async def test_a_failed_login_does_not_count_as_a_comparison(engines, monkeypatch, error):  # noqa: F811
     monkeypatch.setattr("shared.restore.watch.check_connection", AsyncMock(side_effect=error("not now")))
-    _, watch = Installation(engines, None).watch("support")
+    _, watch = WatchedDatabases(engines, None).watch("support")
     task = asyncio.create_task(watch.run())
     await watch.tried.wait()
     task.cancel()

@@ -9,7 +9,7 @@ from garant.time import HOUR
 from shared.clock import wall_clock
 from shared.kafka.permissions import permission_missing
 from shared.locations.monitors import REPEATS_STOPPED, Report, add_report
-from tests.cli.archive.test_archive import archive, garant, other  # noqa: F401 - fixtures
+from tests.cli.kit.archives import archive, garant, other  # noqa: F401 - fixtures
 from tests.kit.waiting import eventually
 from tests.services.probe.kit.receiver import Receiver, location, target
 

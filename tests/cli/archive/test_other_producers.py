@@ -14,7 +14,7 @@ from shared.kafka.blocking_reader import partition_offsets, read_ranges
 from shared.kafka.topic_admin import ensure_topics
 from shared.settings import KafkaSettings
 from shared.topics import MAX_RECORD_BYTES, PROBE_RESULTS, TERMS_EVENTS, TICKET_EVENTS
-from tests.cli.archive.test_archive import RESULTS, Garant, archive, garant, other  # noqa: F401 - fixtures
+from tests.cli.kit.archives import RESULTS, Garant, archive, garant, other  # noqa: F401 - fixtures
 from tests.kit.librdkafka import CODECS, Raw, open_producer, produce, send, wait_for_markers
 
 # ruff: noqa: F811 - the fixtures are arguments

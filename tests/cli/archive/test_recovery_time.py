@@ -14,7 +14,7 @@ from psycopg import sql
 from cli.archive.manifest import read_manifest
 from cli.archive.storage import Storage
 from shared.settings import KafkaSettings
-from tests.cli.archive.test_archive import Garant, archive, garant, other  # noqa: F401 - fixtures
+from tests.cli.kit.archives import Garant, archive, garant, other  # noqa: F401 - fixtures
 from tests.kit.postgres_server import PostgresServer
 
 # ruff: noqa: F811 - the fixtures are arguments

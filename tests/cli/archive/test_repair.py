@@ -13,12 +13,14 @@ from garant.time import DAY
 from shared.kafka.topic_admin import ensure_topics
 from shared.settings import KafkaSettings
 from shared.topics import PROBE_RESULTS, TICKET_EVENTS
-from tests.cli.archive.test_archive import (  # noqa: F401 - fixtures
+from tests.cli.kit.archives import (  # noqa: F401 - fixtures
     NOW,
     RESULTS,
     Garant,
     archive,
     everything,
+    files,
+    flip_a_bit,
     garant,
     one_line,
     other,
@@ -28,16 +30,6 @@ from tests.system.faults.two_outages import delete_records
 
 # ruff: noqa: F811 - the fixtures are arguments
 Other = Callable[[], KafkaSettings]
-
-
-def files(archive, topic):
-    return sorted((Path(archive) / topic.name).rglob("*.parquet"))
-
-
-def flip_a_bit(file):
-    data = bytearray(file.read_bytes())
-    data[len(data) // 2] ^= 1
-    file.write_bytes(data)
 
 
 def is_whole(garant, archive):

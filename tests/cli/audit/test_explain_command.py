@@ -34,8 +34,14 @@ from shared.kafka.publish import publish_events
 from shared.settings import KafkaSettings
 from shared.topics import CREDITS, PROBE_RESULTS
 from tests.kit.ordered_producer import ordered_producer
-from tests.services.audit.conftest import Publish
-from tests.services.audit.kit.example_journal import OUTAGE, UPTIME, credits, journal, october_with_outages
+from tests.services.audit.kit.example_journal import (
+    OUTAGE,
+    UPTIME,
+    Publish,
+    credits,
+    journal,
+    october_with_outages,
+)
 from tests.system.faults.two_outages import delete_records
 
 pytestmark = pytest.mark.smoke

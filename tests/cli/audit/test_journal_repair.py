@@ -34,10 +34,7 @@ from shared.topics import (
 )
 from tests.kit.librdkafka import Raw, produce
 from tests.services.audit.kit.exclusions import excluded, withdrawn
-from tests.services.sla.kit.service import published, replayed, sla_service, values
-from tests.services.sla.kit.story import published as terms_published
-from tests.services.sla.kit.story import terms_with
-from tests.services.sla.test_other_producers import (
+from tests.services.sla.kit.other_producers import (
     answered,
     deadlines,
     opened,
@@ -45,6 +42,9 @@ from tests.services.sla.test_other_producers import (
     started,
     write_as_0_1_0,
 )
+from tests.services.sla.kit.service import published, replayed, sla_service, values
+from tests.services.sla.kit.story import published as terms_published
+from tests.services.sla.kit.story import terms_with
 
 pytestmark = pytest.mark.default_partitions
 

@@ -3,7 +3,6 @@ published events prove."""
 
 from __future__ import annotations
 
-import asyncio
 import json
 from pathlib import Path
 
@@ -14,57 +13,26 @@ from sqlalchemy import Engine
 
 from cli.audit.snapshot_proof import SnapshotContradicted
 from cli.main import app
-from garant.events import ClockAdvanced, CreditGranted
-from garant.events.codec import encode_state
+from garant.events import CreditGranted
 from garant.replay import replay_journal
 from services.sla.audit.explain.explanation import explain_credit
 from services.sla.audit.explain.quick_explanation import explain_from_snapshot, explain_progressively
 from services.sla.checkpoints.credit_revisions import find_revisions, replay_credit
-from services.sla.projections.engine.history import STATE_VERSION, History, extend_digest
-from services.sla.projections.engine.sla_projection import SlaProjection
-from services.sla.runtime.sla_snapshots import Snapshot
-from services.sla.runtime.state_store import StateStore
-from shared.kafka.publish import service_broker
 from shared.settings import KafkaSettings
-from shared.topics import JOURNAL, SLA_STATE, TOPIC_OF
-from tests.services.audit.conftest import Publish
+from shared.topics import JOURNAL, TOPIC_OF
+from tests.cli.kit.snapshots import RECORDS, SAVED, save_snapshot
 from tests.services.audit.kit.example_journal import (
     OUTAGE,
     UPTIME,
+    Publish,
     emitted_events,
-    journal,
-    october_with_outages,
 )
 
-RECORDS = journal([*october_with_outages(), ("2026-11-02T08:00:00.000Z", ClockAdvanced())])
 EMITTED = emitted_events(RECORDS)
-SAVED = 5
-"""The snapshot has the entries up to this offset: the outage credit is before it, the month after it."""
 
 
 def garant(*arguments: str) -> Result:
     return CliRunner().invoke(app, arguments)
-
-
-def save_snapshot(settings: KafkaSettings, *, changed: bool = False) -> None:
-    """Saves the snapshot of partition 0 as the SLA service does; `changed` as after another history."""
-    projection = SlaProjection(History())
-    for record in RECORDS[: SAVED + 1]:
-        projection.apply(record.offset, record.value or b"")
-    if changed:
-        projection.history.digest = extend_digest(projection.history.digest, b"")
-
-    async def save() -> None:
-        broker = service_broker(settings, "sla")
-        await broker.start()
-        try:
-            store = StateStore(settings, SLA_STATE, STATE_VERSION, 0)
-            pieces = await store.write_compressed(broker, encode_state(Snapshot(projection.history)))
-            await store.write_manifest(broker, pieces, SAVED)
-        finally:
-            await broker.stop()
-
-    asyncio.run(save())
 
 
 @pytest.fixture

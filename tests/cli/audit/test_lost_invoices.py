@@ -7,7 +7,7 @@ from garant.money import Amount
 from services.billing.restore.lost_invoices import LostInvoice, record_lost_invoice
 from tests.kit.databases import SetClock
 from tests.services.billing.kit.basics import RULES, Billing, credit
-from tests.services.sla.checkpoints.test_checkpoints import garant
+from tests.services.sla.kit.checkpoints import garant
 
 
 def test_verify_names_the_invoice_and_says_where_to_look(topics, billing):

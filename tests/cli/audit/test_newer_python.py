@@ -37,9 +37,9 @@ from shared.kafka.blocking_reader import Record, read_topic
 from shared.kafka.publish import service_broker
 from shared.settings import KafkaSettings
 from shared.topics import CREDITS, JOURNAL, MONTHS, SLA_STATE, TOPIC_OF
-from tests.cli.audit.test_verify import differences, verify
+from tests.cli.kit.verified_history import differences, verify
 from tests.kit.databases import SetClock, migrated_database
-from tests.services.audit.conftest import Publish
+from tests.services.audit.kit.example_journal import Publish
 from tests.services.audit.kit.python314_histories import FOLDER, HISTORIES, TARGETS, JournalEntries
 from tests.services.sla.kit.service import published, replayed, sla_service
 
@@ -50,7 +50,7 @@ def published_then(name: str) -> list[bytes]:
     return (FOLDER / f"{name}.published.jsonl").read_bytes().splitlines()
 
 
-class Installation:
+class ReleasedHistory:
     """Kafka and billing's ledger as the release has left them."""
 
     def __init__(self, kafka: KafkaSettings, publish: Publish, billing: Engine, name: str) -> None:
@@ -105,8 +105,10 @@ class Installation:
 
 
 @pytest.fixture
-def installation(topics: KafkaSettings, publish: Publish, billing: Engine) -> Callable[[str], Installation]:
-    return lambda name: Installation(topics, publish, billing, name)
+def installation(
+    topics: KafkaSettings, publish: Publish, billing: Engine
+) -> Callable[[str], ReleasedHistory]:
+    return lambda name: ReleasedHistory(topics, publish, billing, name)
 
 
 def explain(subscription: str) -> tuple[int, str]:
@@ -200,7 +202,7 @@ def test_credits_that_change_wait_for_a_person(installation, publish: Publish) -
 
 
 def test_a_restore_does_not_turn_a_paid_restatement_into_a_debt(
-    installation: Callable[[str], Installation], tmp_path: Path
+    installation: Callable[[str], ReleasedHistory], tmp_path: Path
 ) -> None:
     upgraded = installation("amounts")
     upgraded.upgrade()

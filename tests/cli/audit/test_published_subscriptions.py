@@ -9,8 +9,8 @@ from services.billing.subscriptions.store import record_event
 from services.billing.tables import EVENT_OUTBOX
 from shared.database import wall_clock
 from shared.topics import SUBSCRIPTION_EVENTS
-from tests.cli.archive.test_align_database import publish as publish_outbox
-from tests.cli.audit.test_verify import differences, verify
+from tests.cli.kit.archives import publish as publish_outbox
+from tests.cli.kit.verified_history import differences, verify
 from tests.services.billing.kit.basics import started
 
 

@@ -14,8 +14,8 @@ from services.billing.settings import BillingSettings
 from services.billing.subscriptions.store import record_event
 from services.billing.tables import CREDIT_OUTBOX, EVENT_OUTBOX
 from shared.database import wall_clock
-from tests.cli.archive.test_align_database import publish as publish_outboxes
-from tests.cli.audit.test_verify import differences, publish_all
+from tests.cli.kit.archives import publish as publish_outboxes
+from tests.cli.kit.verified_history import differences, publish_all
 from tests.services.audit.kit.example_journal import (
     emitted_events,
     journal,

@@ -12,30 +12,26 @@ from msgspec.structs import replace
 from cli.archive.topic_source import Snapshot
 from cli.audit.checks.state_changes import compare_states
 from garant.events import (
-    Check,
     CheckOutcome,
     DowntimeCorrected,
     ProbeResults,
-    TargetDeclared,
     TargetsObserved,
     TargetStateChanged,
 )
 from garant.events.codec import decode_event, encode
-from garant.time import HOUR, MINUTE, Instant, format_instant, parse_instant
+from garant.time import HOUR, MINUTE, Instant, format_instant
 from services.sla.projections.states.silence import FIRST_ENDING_STEP, end_measuring
 from services.sla.projections.states.state_codec import STATE_VERSION, encode_states
 from services.sla.projections.states.uptime_projection import apply_probe_event
 from shared.kafka.blocking_reader import Record
 from shared.topics import PROBE_RESULTS
+from tests.cli.kit.verified_history import BEGAN, INTERVAL, declared, probed, two_outages
 from tests.kit.effort import tries
 
-# ruff: noqa: ARG002 - `Partition` has the methods of a TopicSource
-BEGAN = parse_instant("2026-10-01T00:00:00.000Z")
-LOCATIONS = ("zurich", "geneva")
-INTERVAL = 5 * MINUTE
 LATER = 2**62
 
 
+# ruff: noqa: ARG002 - `Partition` has the methods of a TopicSource
 class Partition:
     """One partition of both topics, as the uptime projection leaves them. Results before `first` are gone."""
 
@@ -74,28 +70,6 @@ class Partition:
 
     def read_snapshot(self, topic, partition):
         return self.snapshot
-
-
-def declared(target="shop", confirm=2, locations=LOCATIONS):
-    checks = (Check("tcp:443", True),)
-    return TargetDeclared(target, target, INTERVAL // 1000, checks, locations, confirm, confirm, BEGAN)
-
-
-def probed(outcome_of, hours=12, declarations=None, targets=("shop",)):
-    """`outcome_of(hour, location)` is what a location sees; `declarations` are published at their hours."""
-    declarations = {0: declared()} if declarations is None else dict(declarations)
-    for slot in range(BEGAN, BEGAN + hours * HOUR, INTERVAL):
-        hour = (slot - BEGAN) / HOUR
-        if hour in declarations:
-            yield slot, declarations[hour]
-        for location in LOCATIONS:
-            outcome = outcome_of(hour, location)
-            results = tuple(CheckOutcome(one, "tcp:443", outcome, None, None) for one in targets)
-            yield slot + 1000, ProbeResults(location, Instant(slot), results)
-
-
-def two_outages(hour, location):
-    return "down" if 1 <= hour < 3 or 9 <= hour < 10 else "up"
 
 
 def differences(partition, settled_ms=LATER, **options):

@@ -6,23 +6,19 @@ run the same command after real services were killed.
 
 from __future__ import annotations
 
-import json
 import re
 from collections.abc import Callable, Sequence
-from datetime import date
 from pathlib import Path
 
 import pytest
 from click import Context, Group
-from click.testing import CliRunner, Result
 from msgspec.structs import replace
 from sqlalchemy import Engine, text
 
 from cli.audit.checks.advice import WHAT_TO_DO
 from cli.main import app
-from garant.events import CreditGranted, EmittedEvent, JournalPosition, TermsPublished
+from garant.events import EmittedEvent, JournalPosition
 from garant.events.codec import encode
-from garant.terms import BUILT_IN
 from services.billing.credits.quarantine import quarantine_credit, resolve_quarantined
 from services.sla.projections.engine.history import History
 from services.sla.projections.engine.sla_projection import SlaProjection
@@ -30,47 +26,25 @@ from shared.database import write_transaction
 from shared.kafka.blocking_reader import Record
 from shared.settings import KafkaSettings
 from shared.topics import CREDITS, JOURNAL, MONTHS, NOTICES, TOPIC_OF
+from tests.cli.kit.verified_history import (
+    EMITTED,
+    OUTAGE_CREDIT,
+    RECORDS,
+    UPTIME_CREDIT,
+    book,
+    differences,
+    publish_all,
+    verify,
+)
 from tests.kit.databases import SetClock
-from tests.services.audit.conftest import Publish
-from tests.services.audit.kit.example_journal import emitted_events, journal, october_with_outages
-from tests.services.billing.kit.basics import DEFAULT_LIMITS, book_credit
+from tests.services.audit.kit.example_journal import Publish
 
 DOCS = Path(__file__).parents[3] / "docs"
-NEW_TERMS = TermsPublished("t2", date(2027, 1, 1), major=True, terms=BUILT_IN)
-RECORDS = journal([*october_with_outages(), ("2026-11-02T08:00:00.000Z", NEW_TERMS)])
-EMITTED = emitted_events(RECORDS)
-OUTAGE_CREDIT, UPTIME_CREDIT = (
-    (event, data)
-    for event, data in sorted(EMITTED, key=lambda emitted: emitted[0].journal.offset)
-    if isinstance(event, CreditGranted)
-)
 
 
 @pytest.fixture
 def journalled(publish_journal: Callable[[Sequence[Record]], None]) -> None:
     publish_journal(RECORDS)
-
-
-def publish_all(publish: Publish, emitted: Sequence[tuple[EmittedEvent, bytes]] = EMITTED) -> None:
-    for event, data in emitted:
-        publish(TOPIC_OF[type(event)], data)
-
-
-def book(billing: Engine, *credits: tuple[CreditGranted, bytes]) -> None:
-    for credit, data in credits:
-        assert book_credit(billing, credit, data, "sla.credits/0/0/0", SetClock(), DEFAULT_LIMITS) == "booked"
-
-
-def verify(*arguments: str) -> Result:
-    return CliRunner().invoke(app, ["verify", "--settle", "0", *arguments])
-
-
-def differences(*arguments: str) -> dict[str, str]:
-    """The details of the differences, by id."""
-    result = verify("--json", *arguments)
-    found = {one["id"]: one["detail"] for one in map(json.loads, result.stdout.splitlines())}
-    assert result.exit_code == bool(found), result.output
-    return found
 
 
 def where(event: EmittedEvent) -> str:

@@ -39,18 +39,21 @@ from shared.topics import (
     UPTIME_CHANGES,
     UPTIME_STATE,
 )
-from tests.cli.audit.test_state_changes import BEGAN, INTERVAL, probed, two_outages
-from tests.cli.audit.test_verify import (
+from tests.cli.kit.commands import TOKEN, serve_api
+from tests.cli.kit.verified_history import (
+    BEGAN,
     EMITTED,
+    INTERVAL,
     OUTAGE_CREDIT,
     RECORDS,
     UPTIME_CREDIT,
     book,
     differences,
+    probed,
     publish_all,
+    two_outages,
     verify,
 )
-from tests.cli.kit.commands import TOKEN, serve_api
 from tests.kit.databases import SetClock, empty_url
 from tests.kit.librdkafka import Raw, open_producer, produce, send
 from tests.kit.waiting import WITHIN_S

@@ -16,7 +16,7 @@ from cli.backup import dumps
 from services.status.settings import DATABASE
 from shared.database import migrate, open_engine
 from shared.runtime.settings_file import update_settings_file
-from tests.cli.archive.conftest import s3  # noqa: F401
+from tests.cli.kit.archives import s3  # noqa: F401
 from tests.kit.garant_up import STAFF, empty_environment, garant_in, running
 from tests.kit.waiting import eventually
 

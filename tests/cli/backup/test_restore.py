@@ -17,7 +17,7 @@ from garant.client import SUPPORT
 from garant.client.support.backups import GET_BACKUPS
 from services.billing.tables import BILLING_DATABASE
 from shared.runtime.settings_file import read_settings_file
-from tests.cli.archive.conftest import s3  # noqa: F401
+from tests.cli.kit.archives import s3  # noqa: F401
 from tests.cli.kit.commands import refusal, run
 from tests.kit.garant_up import garant_in, new_environment, running, running_with_history
 from tests.system.upgrade.releases import database_settings, empty_databases, unpack

@@ -34,7 +34,7 @@ from shared.database import migrate, open_engine, write_transaction
 from shared.database.schema import apply_migrations
 from shared.settings import KafkaSettings
 from shared.topics import PROBE_RESULTS
-from tests.cli.archive.conftest import s3  # noqa: F401
+from tests.cli.kit.archives import s3  # noqa: F401
 from tests.system.faults.small_disk import SmallDisk, mounted, small_disk
 
 Backup = Callable[..., str]

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -15,31 +14,13 @@ from services.billing.subscriptions.quota_warnings import store_warning
 from services.support.api import build_api as build_support_api
 from services.support.settings import SupportSettings
 from tests.cli.kit.commands import TOKEN, garant, garant_json, refusal, run, serve_api
-from tests.kit.databases import SetClock
+from tests.cli.kit.sold_subscriptions import CLOCK, SOLD, engine
 from tests.services.billing.kit.basics import RULES, billing_database, book, credit, quota_warning
 from tests.services.support.kit.basics import support_database
 
-CLOCK = SetClock()
-SOLD = (
-    "--account",
-    "A-1",
-    "--starts-on",
-    "2025-01-01",
-    "--target",
-    "T-1",
-    "--allow-unknown-targets",
-    "--price",
-)
+__all__ = ["engine"]
+
 CREDIT = "S-1/uptime/2025-11"
-
-
-@pytest.fixture
-def engine(tmp_path: Path) -> Iterator[Engine]:
-    with (
-        billing_database("sqlite", tmp_path) as engine,
-        serve_api(build_api(engine, RULES, TOKEN, CLOCK, list, list), "billing"),
-    ):
-        yield engine
 
 
 @pytest.fixture

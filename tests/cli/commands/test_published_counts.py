@@ -14,10 +14,10 @@ from garant.events.count_batches import is_backfill
 from garant.time import HOUR, MINUTE, SECOND, Instant
 from shared.clock import wall_clock
 from shared.topics import JOURNAL, MONTHS, UPTIME_CHANGES
+from tests.services.sla.kit.held_batches import counted
 from tests.services.sla.kit.other_terms import promise, uptime
 from tests.services.sla.kit.service import published, replayed, sla_service, values
 from tests.services.sla.kit.story import instant, started
-from tests.services.sla.projections.measures.test_failed_requests import counted
 
 LINE = (
     b'{"type":"RequestsCounted","target":"app","from":"2026-11-02T09:00:00Z","until":"2026-11-02T10:00:00Z",'

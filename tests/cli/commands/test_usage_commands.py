@@ -4,9 +4,9 @@ import pytest
 
 from garant.client import BILLING
 from garant.client.billing.customers import PUT_CUSTOMER
-from tests.cli.commands.test_billing_commands import SOLD, engine  # noqa: F401
 from tests.cli.kit.commands import garant, garant_json, run
-from tests.shared.user_input.test_hidden_rows import untidy_workbook
+from tests.cli.kit.sold_subscriptions import SOLD, engine  # noqa: F401
+from tests.shared.kit.workbooks import untidy_workbook
 
 SHEET = "Customer;Product;Month;Usage fee\nmüller ag;api;Nov-25;CHF 1’200.50\nA-1;Maps;2025-11-01;0\n"
 

@@ -23,7 +23,7 @@ from services.probe.results.spool import Spool
 from shared.settings import KafkaSettings
 from tests.cli.format1.old_installation import unpack_home
 from tests.kit.waiting import WITHIN_S, eventually
-from tests.services.probe.results.test_publishing import CONFIGURATION, agent, count, published
+from tests.services.probe.kit.agent_process import CONFIGURATION, agent, count, published
 
 
 @pytest.fixture(scope="module")

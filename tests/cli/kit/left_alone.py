@@ -24,8 +24,8 @@ from tests.kit.certificates import issue
 from tests.kit.garant_up import STAFF, garant_in
 from tests.kit.mail.relay import Relay
 from tests.kit.waiting import WITHIN_S, eventually
-from tests.services.console.conftest import console_address
 from tests.services.console.kit.crawler import signed_in_client
+from tests.services.console.kit.running import console_address
 
 _PACKAGES = ("shared.conditions", *(f"services.{one}" for one in ("billing", "probe", "status", "support")))
 _DECLARED = {name: one for package in _PACKAGES for name, one in read_declarations(package).items()}
@@ -105,7 +105,7 @@ def flatten(text: str) -> str:
     return " ".join(text.replace("`", "").split())
 
 
-class Installation:
+class UnattendedServer:
     """A running installation as its people see it. The test accounts for every email: `expect_email` ticks
     one off, and `list_unexpected_emails` returns the others."""
 

@@ -12,7 +12,7 @@ from unittest.mock import patch
 from garant.events import Credit
 from shared.topics import CREDITS
 from tests.cli.kit.secure_kafka import SecureKafka
-from tests.cli.kit.secure_services import Installation
+from tests.cli.kit.secure_services import SecuredServices
 from tests.kit.librdkafka import produce
 from tests.kit.waiting import eventually
 
@@ -28,7 +28,7 @@ SUBSCRIPTION = {
 }
 
 
-class SecureBilling(Installation):
+class SecureBilling(SecuredServices):
     def restart(self, invoiced_by: str) -> None:
         """Kills billing if it runs, and starts it with this value of GARANT_BILLING_INVOICED_BY."""
         self.stop()

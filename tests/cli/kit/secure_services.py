@@ -17,7 +17,7 @@ from tests.system.faults.garant_processes import GarantProcess, process_starter
 TOKEN = "token-of-the-test"  # noqa: S105
 
 
-class Installation:
+class SecuredServices:
     """SLA service, billing and support as processes; their logs are in `directory`."""
 
     def __init__(self, secure: SecureKafka, prefix: str, directory: Path) -> None:

@@ -28,10 +28,10 @@ from shared.settings import KafkaSettings
 from shared.topics import DEAD_LETTERS, REJECTED, TOPICS
 from tests.kit.garant_up import Garant, garant_in, running_with_history
 from tests.kit.waiting import WITHIN_S, eventually
-from tests.services.console.conftest import console_address
 from tests.services.console.kit.console import OWN, form_token
 from tests.services.console.kit.crawler import signed_in_client
 from tests.services.console.kit.demonstration import ask_for_link, check_links_and_searches, portal_address
+from tests.services.console.kit.running import console_address
 
 MOST_RECORDS = 3_000
 """So many of each topic are compared with the AsyncAPI document."""

@@ -13,7 +13,7 @@ import yaml
 
 from garant.client import BILLING
 from tests.kit.waiting import eventually
-from tests.repository.docs.test_reference import ROOT, section
+from tests.repository.kit.manual import ROOT, section
 from tests.system.year.installation import contact_address, local_time, running_installation
 
 TASK = section(ROOT / "docs/how-to/billing.md", "End a customer who was entered twice")

@@ -24,7 +24,7 @@ from shared.settings import KafkaSettings
 from tests.kit.broker import new_prefix
 from tests.kit.garant_up import STAFF, empty_environment, running
 from tests.kit.waiting import WITHIN_S, eventually
-from tests.services.console.conftest import console_address, find_accessibility_problems, signed_in
+from tests.services.console.kit.running import console_address, find_accessibility_problems, signed_in
 
 IBAN = "CH93 0076 2011 6238 5295 7"
 SHEET = """subscription,account,price,currency,term,starts_on,ends_on,deployment,language

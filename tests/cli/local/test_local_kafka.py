@@ -20,7 +20,7 @@ from shared.kafka.topic_admin import ensure_topics
 from shared.service.health import PortTaken
 from shared.settings import KafkaSettings
 from shared.topics import TERMS_EVENTS
-from tests.conftest import StartKafka
+from tests.kit.fixture_types import StartKafka
 from tests.kit.waiting import eventually
 
 GARANT = str(Path(sys.executable).with_name("garant"))

@@ -15,7 +15,7 @@ from shared.settings import KafkaSettings
 from tests.kit.broker import new_prefix
 from tests.kit.garant_up import GARANT, STAFF, empty_environment, garant_in, running
 from tests.kit.waiting import WITHIN_S, eventually
-from tests.services.console.conftest import console_address, signed_in
+from tests.services.console.kit.running import console_address, signed_in
 
 
 @pytest.mark.scenario

@@ -4,50 +4,28 @@ import json
 import re
 import shlex
 import time
-from contextlib import contextmanager
 from datetime import date, timedelta
 from decimal import Decimal
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from subprocess import check_output
-from threading import Thread
 
 import pytest
 from openpyxl import Workbook
 
-from cli.local.ports import HOST
 from garant.client import BILLING, STATUS, SUPPORT
 from shared.calendar import add_months, local_date
+from tests.cli.kit.vendors import STEPS, mailbox_settings, vendors_server
 from tests.kit.broker import new_prefix
 from tests.kit.garant_up import GARANT, STAFF, empty_environment, running
 from tests.kit.waiting import eventually
-from tests.services.console.conftest import console_address
 from tests.services.console.kit.crawler import signed_in_client
+from tests.services.console.kit.running import console_address
 
-PAGE = (Path(__file__).parents[3] / "docs" / "how-to" / "move-in.md").read_text()
-STEPS = re.split(r"^## \d+\. ", PAGE.replace("\\\n", ""), flags=re.M)[1:]
 CUSTOMERS, INVOICED_HERE, INVOICED_LATER = 200, 5, 10
 
 
 def commands(step, word):
     return [shlex.split(line)[1:] for line in STEPS[step - 1].splitlines() if line.startswith(f"    {word} ")]
-
-
-class Healthy(BaseHTTPRequestHandler):
-    def do_GET(self):
-        self.send_response(200 if self.path in ("/health", "/ping") else 404)
-        self.end_headers()
-
-    def log_message(self, *_):
-        pass
-
-
-@contextmanager
-def vendors_server():
-    with ThreadingHTTPServer((HOST, 0), Healthy) as server:
-        Thread(target=server.serve_forever, daemon=True).start()
-        yield f"http://{HOST}:{server.server_port}"
-        server.shutdown()
 
 
 def write_customers(today):
@@ -82,21 +60,6 @@ def write_outages(year):
         f"API;3.6.{year} 9:00;3.6.{year} 9:05",
     ]
     Path("outages.csv").write_text("\r\n".join(rows), encoding="cp1252")
-
-
-def mailbox_settings(mail, relay):
-    """The page's settings, with the test's servers in place of the vendor's."""
-    settings = dict(re.findall(r"^    (GARANT_\w+)=(.*)", STEPS[0], re.M))
-    address = mail.new_user()
-    ours = {
-        "ADDRESS": address,
-        "IMAP_USER": address,
-        "IMAP_PASSWORD": mail.users[address],
-        "IMAP_TLS": "none",
-    }
-    ours |= {"IMAP_HOST": HOST, "IMAP_PORT": mail.imap_port, "SMTP_HOST": HOST, "SMTP_PORT": relay.port}
-    ours |= {"SMTP_TLS": "none", "SMTP_USER": "", "SMTP_PASSWORD": ""}
-    return settings | {f"GARANT_SUPPORT_{name}": str(value) for name, value in ours.items()}
 
 
 @pytest.mark.scenario

@@ -20,10 +20,10 @@ from shared.database import wall_clock
 from shared.topics import UPTIME_CHANGES
 from tests.kit.garant_up import GARANT, new_environment
 from tests.kit.waiting import WITHIN_S, eventually
-from tests.services.billing.invoices.test_invoice_documents import text_of
-from tests.services.billing.test_service import publish
-from tests.services.console.conftest import is_ready
+from tests.services.billing.kit.invoice_documents import text_of
+from tests.services.billing.kit.service import publish
 from tests.services.console.kit.console import new_console, sign_in
+from tests.services.console.kit.running import is_ready
 
 ZONE = "Pacific/Auckland"
 

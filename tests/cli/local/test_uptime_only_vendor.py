@@ -10,16 +10,11 @@ import lxml.html
 import pytest
 
 from garant.client import BILLING, STATUS
+from tests.cli.kit.vendors import STAFF_NEVER_READ, UNUSED
 from tests.kit.waiting import eventually
 from tests.services.console.kit.crawler import find_route
 from tests.system.year.installation import STAFF_ADDRESS, contact_address, local_time, running_installation
 
-UNUSED = (
-    r"ticket|first response|response time|deadline|severit|support hours|quota|\bclaim|premises|deployment"
-    r"|\bcloud\b|IBAN|billing address|credit note|issued automatically|^invoices$|mailbox|quarantine"
-    r"|earlier release|upgrading|Deutsch|Français|to terminate|quarter or year|\bplans?\b|base terms"
-)
-STAFF_NEVER_READ = re.compile(rf"{UNUSED}|component|\bVAT\b", re.I)
 CUSTOMERS_NEVER_READ = re.compile(rf"{UNUSED}|\btargets\b|\bsystems\b|\.0000", re.I)
 SWITCHES = "//*[@id='unused' or @id='profile'] | //form[@action='/language']"
 """Where a vendor gets more features and languages, and where each person chooses their own language."""

@@ -5,7 +5,6 @@ from __future__ import annotations
 
 import json
 from collections import Counter
-from datetime import date
 from types import SimpleNamespace
 
 import pytest
@@ -14,29 +13,25 @@ from aiokafka.errors import KafkaConnectionError
 from cli.outages import review
 from garant.client import STATUS
 from garant.errors import OperatorError
-from garant.events import SubscriptionStarted, TargetObserved, TargetStateChanged
+from garant.events import TargetObserved, TargetStateChanged
 from garant.events.codec import decode_credit, decode_event
-from garant.money import Amount, format_amount
+from garant.money import format_amount
 from garant.time import DAY, MINUTE, parse_instant
-from services.billing.api import build_api
-from services.billing.credits.api.limit_preview import limit_preview_routes
-from services.billing.credits.limits import CreditLimits
 from services.sla.audit.credit_preview import preview_credits
 from services.sla.audit.outage_import.targets import read_known_targets
 from services.sla.runtime.journal import has_reached_rules
 from services.sla.runtime.journal_entries import RULES as RULES_HEADER
-from shared.kafka.blocking_reader import Record, partition_offsets, read_topic
+from shared.kafka.blocking_reader import Record, read_topic
 from shared.kafka.cloudevents import IMPORTED
 from shared.topics import CREDITS, UPTIME_CHANGES
-from tests.cli.kit import commands
-from tests.cli.kit.commands import garant, garant_json, refusal, run, serve_api
-from tests.kit.databases import SetClock
+from tests.cli.kit.commands import garant, garant_json, refusal, run
+from tests.cli.kit.outage_imports import billing, count_records, subscription
 from tests.kit.waiting import eventually
-from tests.services.billing.kit.basics import RULES, Billing, billing_database
 from tests.services.sla.kit.service import SlaProcess, credits_by_name, values
-from tests.services.status.registry.targets.test_targets import SHOP, publish
-from tests.services.status.test_service import TOKEN, StatusPage
-from tests.shared.imports.outages.test_statuspage import MIXED, incident, update
+from tests.services.status.kit.targets import SHOP, publish
+from tests.shared.kit.outage_tables import MIXED, incident, update
+
+__all__ = ["billing"]
 
 TABLE = """target,start,end,reason
 shop,2025-03-04 09:00,2025-03-04 09:05,restart
@@ -46,31 +41,6 @@ mail,2025-07-01 08:00,2025-07-01 13:00,
 """
 PERIOD = ("--observed-from", "1.1.2025", "--observed-until", "31.10.2025", "--zone", "UTC")
 SHORT = ("--from", "2025-03-04T09:00:00Z", "--until", "2025-03-04T09:05:00Z", "--reason", "restart")
-
-
-def subscription(number, *targets):
-    ids = f"A-{number}", f"S-{number}"
-    return SubscriptionStarted(*ids, "cloud", targets, Amount(120_000), "CHF", "year", date(2025, 1, 1), "de")
-
-
-@pytest.fixture
-def billing(topics, tmp_path, monkeypatch):
-    """The status service, and billing's API with a daily limit of CHF 7 for a customer."""
-    page = StatusPage(tmp_path / "home")
-    page.start()
-    monkeypatch.setenv("GARANT_STATUS_URL", f"http://127.0.0.1:{page.api_port}")
-    monkeypatch.setenv("GARANT_STATUS_TOKEN", TOKEN)
-    with billing_database("sqlite", tmp_path) as engine:
-        billing = Billing(engine, SetClock("2026-01-15T12:00:00.000Z"))
-        billing.limits = CreditLimits(Amount(700), None, "Europe/Zurich")
-        api = build_api(engine, RULES, commands.TOKEN, billing.clock, list, list)
-        api.include_router(limit_preview_routes(engine, billing.limits, billing.clock))
-        try:
-            page.wait_until_ready()
-            with serve_api(api, "billing"):
-                yield billing
-        finally:
-            page.stop()
 
 
 def test_the_credits_that_follow_are_those_that_were_shown(billing, topics, tmp_path, monkeypatch):
@@ -214,7 +184,3 @@ def test_an_import_has_no_batches_while_an_earlier_release_may_write_the_journal
 
 def read_imported(topics):
     return {decode_credit(one.value).credit for one in read_topic(topics, CREDITS) if IMPORTED in one.headers}
-
-
-def count_records(topics):
-    return sum(end for _, end in partition_offsets(topics, UPTIME_CHANGES)[UPTIME_CHANGES].values())

@@ -16,12 +16,12 @@ from garant.time import DAY, HOUR, Instant, format_instant
 from shared.clock import wall_clock
 from shared.kafka.permissions import PermissionMissing
 from tests.cli.kit.commands import garant, garant_json, run
-from tests.cli.outages.test_commands import billing as billing
-from tests.cli.outages.test_commands import count_records, subscription
+from tests.cli.kit.outage_imports import billing as billing
+from tests.cli.kit.outage_imports import count_records, subscription
 from tests.kit.waiting import eventually
 from tests.services.sla.kit.service import SlaProcess
 from tests.services.sla.kit.story import terms_with
-from tests.services.status.registry.targets.test_targets import publish
+from tests.services.status.kit.targets import publish
 
 START = Instant(wall_clock() - 10 * DAY)
 END = Instant(START + 30 * HOUR)

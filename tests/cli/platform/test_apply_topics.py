@@ -3,8 +3,6 @@ decide, it changes nothing at all."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-
 import pytest
 from kafka import KafkaAdminClient
 from kafka.admin import ConfigResource, ConfigResourceType, NewTopic
@@ -16,7 +14,6 @@ from shared.kafka.topic_admin import (
     TooFewBrokers,
     TopicMismatch,
     describe_layout,
-    describe_topic_settings,
     ensure_topics,
     topic_config,
 )
@@ -24,33 +21,12 @@ from shared.settings import KafkaSettings
 from shared.topics import CREDITS, JOURNAL, MONTHS, PROBE_RESULTS, TOPICS, Topic
 from tests.cli.kit.running import run
 from tests.cli.kit.secure_kafka import SecureKafka
+from tests.cli.kit.topics import config_of, create, empty
 from tests.kit.waiting import eventually
 
+__all__ = ["empty"]
+
 PASSWORD = "swordfish"  # noqa: S105
-
-
-@pytest.fixture
-def empty(kafka_settings: KafkaSettings) -> Iterator[KafkaSettings]:
-    """An installation without topics; those that the test creates are deleted after it."""
-    yield kafka_settings
-    admin = KafkaAdminClient(**blocking_arguments(kafka_settings))
-    admin.delete_topics([name for name in admin.list_topics() if name.startswith(kafka_settings.prefix)])
-    admin.close()
-
-
-def create(settings: KafkaSettings, topic: Topic, partitions: int | None = None, **config: str) -> None:
-    """Creates a topic as somebody could have done by hand; `_` stands for the dot in a setting's name."""
-    admin = KafkaAdminClient(**blocking_arguments(settings))
-    own = {name.replace("_", "."): value for name, value in config.items()}
-    number = partitions or settings.partitions(topic)
-    admin.create_topics([NewTopic(settings.topic(topic), number, 1, topic_configs=topic_config(topic) | own)])
-    admin.close()
-    eventually(lambda: settings.topic(topic) in describe_layout(settings).topics)
-
-
-def config_of(settings: KafkaSettings, topic: Topic) -> dict[str, str]:
-    name = settings.topic(topic)
-    return describe_topic_settings(settings, [name])[name]
 
 
 def test_missing_topics_are_listed_then_created_and_then_nothing_is_left_to_do(empty: KafkaSettings) -> None:

@@ -24,7 +24,7 @@ PASSWORD = "swordfish"  # noqa: S105
 SERVICES = tuple(name for name in SERVICE_KINDS if name != "receiver")
 
 
-class Installation:
+class PreparedPlatform:
     """What a platform team prepares for an installation: users with permissions, databases and secrets."""
 
     def __init__(self, secure: SecureKafka, prefix: str, folder: Path, urls: dict[str, str]) -> None:
@@ -59,16 +59,18 @@ class Installation:
 
 
 @pytest.fixture
-def prepared(secure: SecureKafka, tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[Installation]:
+def prepared(
+    secure: SecureKafka, tmp_path: Path, request: pytest.FixtureRequest
+) -> Iterator[PreparedPlatform]:
     with ExitStack() as stack:
         stored = [name for name, kind in SERVICE_KINDS.items() if kind.database is not None]
         urls = {name: stack.enter_context(empty_url("postgresql", tmp_path)) for name in stored}
         prefix = f"{request.node.originalname.replace('_', '-')[:40]}-"
-        yield Installation(secure, prefix, tmp_path / "secrets", urls)
+        yield PreparedPlatform(secure, prefix, tmp_path / "secrets", urls)
 
 
 @pytest.mark.slow
-def test_before_the_first_install_only_the_topics_are_missing(prepared: Installation) -> None:
+def test_before_the_first_install_only_the_topics_are_missing(prepared: PreparedPlatform) -> None:
     found = prepared.check("--several", "--topics-follow")
     assert (found.errors, found.output.split()) == ([], [word for name in SERVICES for word in ("ok:", name)])
     (missing,) = prepared.check("--several").errors
@@ -80,7 +82,7 @@ def test_before_the_first_install_only_the_topics_are_missing(prepared: Installa
 
 
 @pytest.mark.slow
-def test_each_mistake_of_each_service_is_a_line_and_the_others_are_fine(prepared: Installation) -> None:
+def test_each_mistake_of_each_service_is_a_line_and_the_others_are_fine(prepared: PreparedPlatform) -> None:
     ensure_topics(prepared.super_user)
     prepared.put_secret("billing", "kafka-password", f"{PASSWORD}-of-yesterday")
     (prepared.folder / "support" / "token").unlink()
@@ -93,7 +95,7 @@ def test_each_mistake_of_each_service_is_a_line_and_the_others_are_fine(prepared
 
 
 @pytest.mark.slow
-def test_what_is_wrong_with_kafka_itself_is_reported_once(prepared: Installation) -> None:
+def test_what_is_wrong_with_kafka_itself_is_reported_once(prepared: PreparedPlatform) -> None:
     (few,) = prepared.check("sla", "--topics-follow", REPLICATION="3").errors
     assert "GARANT_KAFKA_REPLICATION is 3, but the Kafka at" in few
     admin = KafkaAdminClient(**blocking_arguments(prepared.super_user))

@@ -67,10 +67,10 @@ from shared.topics import (
 from tests.cli.kit.allowed_operations import GROUPS, readable, refused, usable_groups, writable
 from tests.cli.kit.running import run
 from tests.cli.kit.secure_kafka import PLAIN_PASSWORD, PLAIN_USER, SecureKafka
-from tests.cli.kit.secure_services import Installation
+from tests.cli.kit.secure_services import SecuredServices
 from tests.kit.waiting import eventually, until
 from tests.services.billing.kit.basics import credit
-from tests.services.status.test_service import StatusPage
+from tests.services.status.kit.service import StatusPage
 from tests.system.faults.two_outages import OUTAGE, events
 
 PASSWORD = "swordfish"  # noqa: S105
@@ -243,12 +243,12 @@ def test_a_broker_without_permissions_says_so(kafka_settings: KafkaSettings) -> 
 
 
 @pytest.fixture(scope="module")
-def installation(secure: SecureKafka, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Installation]:
+def installation(secure: SecureKafka, tmp_path_factory: pytest.TempPathFactory) -> Iterator[SecuredServices]:
     """SLA service, billing and support at work, on topics that the user `admin` has created."""
     prefix = create_users(secure, "working-")
     created = run(secure.environment("admin", prefix), "platform", "topics", "apply")
     assert f"{len(TOPICS)} topics created" in created.output
-    working = Installation(secure, prefix, tmp_path_factory.mktemp("installation"))
+    working = SecuredServices(secure, prefix, tmp_path_factory.mktemp("installation"))
     try:
         for service in working.ports:
             working.start(service)
@@ -276,7 +276,7 @@ def subscription(name: str, target: str) -> dict[str, Any]:
 
 
 def test_with_its_permissions_every_service_does_its_work_from_a_probe_result_to_a_credit(
-    secure: SecureKafka, installation: Installation, tmp_path: Path
+    secure: SecureKafka, installation: SecuredServices, tmp_path: Path
 ) -> None:
     prefix = installation.prefix
     terms = next(event for event in events() if isinstance(event, TermsPublished))
@@ -321,7 +321,7 @@ def test_with_its_permissions_every_service_does_its_work_from_a_probe_result_to
 
 
 def test_a_service_that_loses_its_permissions_ends_and_continues_once_it_has_them_again(
-    secure: SecureKafka, installation: Installation
+    secure: SecureKafka, installation: SecuredServices
 ) -> None:
     prefix, billing = installation.prefix, installation.processes["billing"]
     name = user(secure.super_user(prefix), "billing")
@@ -349,13 +349,13 @@ def test_a_service_that_loses_its_permissions_ends_and_continues_once_it_has_the
     assert list(read_topic(auditor, DEAD_LETTERS)) == []
 
 
-def stop_and_take_watched_topics(secure: SecureKafka, installation: Installation, service: str) -> None:
+def stop_and_take_watched_topics(secure: SecureKafka, installation: SecuredServices, service: str) -> None:
     installation.processes[service].terminate()
     installation.processes[service].wait(60)
     take_watched_topics(secure, installation, service)
 
 
-def take_watched_topics(secure: SecureKafka, installation: Installation, service: str) -> None:
+def take_watched_topics(secure: SecureKafka, installation: SecuredServices, service: str) -> None:
     settings = secure.super_user(installation.prefix)
     admin = KafkaAdminClient(bootstrap_servers=secure.plain)
     for topic in ACCESS[service].watches:
@@ -368,7 +368,7 @@ def take_watched_topics(secure: SecureKafka, installation: Installation, service
 
 
 def test_support_works_with_the_permissions_of_before_an_upgrade_and_lists_rejections_with_the_new_ones(
-    secure: SecureKafka, installation: Installation
+    secure: SecureKafka, installation: SecuredServices
 ) -> None:
     settings = secure.super_user(installation.prefix)
     stop_and_take_watched_topics(secure, installation, "support")
@@ -384,7 +384,7 @@ def test_support_works_with_the_permissions_of_before_an_upgrade_and_lists_rejec
 
 
 def test_billing_works_with_the_permissions_of_before_an_upgrade_and_reads_the_terms_with_the_new_ones(
-    secure: SecureKafka, installation: Installation
+    secure: SecureKafka, installation: SecuredServices
 ) -> None:
     stop_and_take_watched_topics(secure, installation, "billing")
     installation.start("billing")
@@ -399,7 +399,7 @@ def test_billing_works_with_the_permissions_of_before_an_upgrade_and_reads_the_t
 
 
 def test_status_has_figures_with_the_permissions_of_before_an_upgrade_and_says_once_what_it_lacks(
-    secure: SecureKafka, installation: Installation, tmp_path: Path
+    secure: SecureKafka, installation: SecuredServices, tmp_path: Path
 ) -> None:
     take_watched_topics(secure, installation, "status")
     as_status = secure.settings("status", installation.prefix)

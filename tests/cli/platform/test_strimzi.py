@@ -21,7 +21,7 @@ from shared.kafka.topic_admin import topic_config
 from shared.settings import KafkaSettings
 from shared.topics import MAX_RECORD_BYTES, TOPICS
 from tests.cli.kit.running import run
-from tests.deploy.chart.test_chart_schemas import mistakes
+from tests.deploy.kit.rendered_chart import mistakes
 
 SCHEMAS = Path(__file__).resolve().parents[2] / "deploy" / "schemas" / "strimzi"
 Documents = dict[str, list[dict[str, Any]]]

@@ -12,7 +12,7 @@ from shared.kafka.topic_admin import change_topic_settings, describe_layout, ens
 from shared.kafka.topic_policy import COMPACTION_SETTINGS, TopicsRefused
 from shared.topics import JOURNAL, SLA_STATE, TOPICS, UPTIME_STATE
 from tests.cli.kit.running import run
-from tests.cli.platform.test_apply_topics import config_of, create, empty  # noqa: F401
+from tests.cli.kit.topics import config_of, create, empty  # noqa: F401
 from tests.kit.waiting import eventually
 
 APPLY = ("platform", "topics", "apply")

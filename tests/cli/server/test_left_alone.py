@@ -21,7 +21,7 @@ import yaml
 from cli.local.ports import HOST
 from cli.local.run_state import read_run
 from garant.client import BILLING, STATUS, SUPPORT
-from tests.cli.kit.left_alone import Installation, WebServer, flatten, read_advice, web_server
+from tests.cli.kit.left_alone import UnattendedServer, WebServer, flatten, read_advice, web_server
 from tests.kit.broker import new_prefix
 from tests.kit.garant_up import empty_environment, garant_in, running
 from tests.kit.mail.imap_proxy import ImapProxy, imap_proxy
@@ -54,7 +54,7 @@ def site(
     relay: Relay,
     disk: SmallDisk,
     clean_environment: pytest.MonkeyPatch,
-) -> Iterator[Installation]:
+) -> Iterator[UnattendedServer]:
     """An installation on the small disk, which is not started yet. This process has its environment, too."""
     address = mail.new_user()
     support = {"ADDRESS": address, "AUTHSERV_ID": AUTHSERV_ID, "IMAP_PASSWORD": mail.users[address]}
@@ -71,14 +71,14 @@ def site(
         del environment["GARANT_EMPTY"]
         for name, value in environment.items():
             clean_environment.setenv(name, value)
-        yield Installation(environment, relay, monitor)
+        yield UnattendedServer(environment, relay, monitor)
 
 
 def local_today() -> date:
     return datetime.now(ZoneInfo(ZONE)).date()
 
 
-def nobody_is_invited(site: Installation) -> None:
+def nobody_is_invited(site: UnattendedServer) -> None:
     site.garant("settings", "set", "--country", "CH", "--language", "en", "--zone", ZONE)
     eventually(lambda: site.read_metric() == {"nobody_alerted"})
     site.expect_shown("nobody_alerted", "Nobody would be told")
@@ -92,7 +92,7 @@ def nobody_is_invited(site: Installation) -> None:
     assert "Nobody would be told" not in site.read_today()
 
 
-def a_target_goes_down(site: Installation, shop: WebServer, folder: Path) -> None:
+def a_target_goes_down(site: UnattendedServer, shop: WebServer, folder: Path) -> None:
     shop.use_certificate(days_left=300)
     shop.authority.cert_pem.write_to_path(authority := str(folder / "authority.pem"))
     eventually(lambda: STATUS.get("/probing")["locations"])
@@ -121,24 +121,24 @@ def nearly_full(disk: SmallDisk) -> Iterator[None]:
     disk.make_room()
 
 
-def the_disk_fills_up(site: Installation, disk: SmallDisk) -> None:
+def the_disk_fills_up(site: UnattendedServer, disk: SmallDisk) -> None:
     with nearly_full(disk):
         site.expect_told(OPERATOR, "disk_filling", "The disk is")
         site.expect_heartbeats()  # Garant can still say so itself
     site.expect_end(OPERATOR, "disk_filling", "The disk is")
 
 
-def the_certificate_ends_tomorrow(site: Installation, shop: WebServer) -> None:
+def the_certificate_ends_tomorrow(site: UnattendedServer, shop: WebServer) -> None:
     shop.use_certificate(days_left=1)
     site.expect_told(OPERATOR, "target_certificate_expiring", "certificate of the target shop")
 
 
-def the_certificate_is_renewed(site: Installation, shop: WebServer) -> None:
+def the_certificate_is_renewed(site: UnattendedServer, shop: WebServer) -> None:
     shop.use_certificate(days_left=300)
     site.expect_end(OPERATOR, "target_certificate_expiring", "certificate of the target shop")
 
 
-def the_password_expires(site: Installation, imap: ImapProxy) -> None:
+def the_password_expires(site: UnattendedServer, imap: ImapProxy) -> None:
     refusal = b"NO [AUTHENTICATIONFAILED] Your password has expired."
     imap.answer = lambda line: refusal if re.match(rb"\S+ (LOGIN|AUTHENTICATE) ", line) else None
     imap.cut()
@@ -152,7 +152,7 @@ def the_password_expires(site: Installation, imap: ImapProxy) -> None:
     site.expect_heartbeats()
 
 
-def the_holidays_run_out(site: Installation, folder: Path) -> None:
+def the_holidays_run_out(site: UnattendedServer, folder: Path) -> None:
     """Garant warns 90 days before the list's last year ends, so until autumn the list ends with last year."""
     year = (local_today() + timedelta(90)).year - 1
     site.garant("staff", "invite", ADMIN, "--role", "admin")
@@ -165,7 +165,7 @@ def the_holidays_run_out(site: Installation, folder: Path) -> None:
     site.expect_told(ADMIN, "holidays_ending", f"holidays in your terms end with {year}")
 
 
-def a_credit_waits_to_be_deducted(site: Installation) -> None:
+def a_credit_waits_to_be_deducted(site: UnattendedServer) -> None:
     site.garant("seller", "issuer", "other")
     sold = {"account": "A-1", "subscription": "S-1", "targets": ["shop"], "language": "en"}
     price = {"price": "3650.00", "currency": "CHF", "term": "year", "deployment": "cloud"}
@@ -175,13 +175,13 @@ def a_credit_waits_to_be_deducted(site: Installation) -> None:
     site.expect_told(CLERK, "credits_to_deduct", "Credits to deduct by hand")
 
 
-def the_credit_is_deducted(site: Installation) -> None:
+def the_credit_is_deducted(site: UnattendedServer) -> None:
     (credit,) = BILLING.get_all("/credits")
     site.garant("credit", "settle", credit["credit"], credit["granted"], "--key", "1", "--document", "R-17")
     site.expect_end(CLERK, "credits_to_deduct", "Credits to deduct by hand")
 
 
-def a_removed_person_has_an_urgent_ticket(site: Installation) -> None:
+def a_removed_person_has_an_urgent_ticket(site: UnattendedServer) -> None:
     site.garant("staff", "invite", LEAVER, "--role", "support")
     ids = {one["email"]: one["person"] for one in SUPPORT.get("/staff")}
     site.garant("ticket", "open", "--account", "A-1", "--severity", "down", "--ticket", "T-1")
@@ -192,14 +192,14 @@ def a_removed_person_has_an_urgent_ticket(site: Installation) -> None:
     site.expect_told(CLERK, "assignee_removed", "Ticket T-1 is assigned to a person who was removed")
 
 
-def the_ticket_is_taken_over(site: Installation) -> None:
+def the_ticket_is_taken_over(site: UnattendedServer) -> None:
     (clerk,) = (one["person"] for one in SUPPORT.get("/staff") if one["email"] == CLERK)
     SUPPORT._replace(author=clerk).post("/tickets/T-1/assignee", {"assignee": clerk})
     site.expect_end(CLERK, "assignee_removed", "Ticket T-1 is assigned to a person who was removed")
 
 
 @contextmanager
-def dead_agent(site: Installation) -> Iterator[None]:
+def dead_agent(site: UnattendedServer) -> Iterator[None]:
     """The agent is killed, and cannot start again during the block because its port is taken."""
 
     def kill_and_take_port() -> bool:
@@ -221,7 +221,7 @@ def dead_agent(site: Installation) -> Iterator[None]:
         yield
 
 
-def the_agent_dies(site: Installation) -> None:
+def the_agent_dies(site: UnattendedServer) -> None:
     with dead_agent(site):
         site.expect_no_heartbeat("unreachable")
         site.expect_told(OPERATOR, "unreachable", "probe service is unreachable")
@@ -229,7 +229,7 @@ def the_agent_dies(site: Installation) -> None:
     site.expect_heartbeats()
 
 
-def the_relay_is_down(site: Installation, disk: SmallDisk, chat: WebServer) -> None:
+def the_relay_is_down(site: UnattendedServer, disk: SmallDisk, chat: WebServer) -> None:
     site.garant("webhook", "add", chat.url, "--alerts", "all", "--format", "slack", "--language", "en")
     site.relay.stop()
     with nearly_full(disk):
@@ -244,7 +244,7 @@ def the_relay_is_down(site: Installation, disk: SmallDisk, chat: WebServer) -> N
     assert ["Resolved" in one for one in chat.posts] == [False, True]
 
 
-def the_backup_fails(site: Installation, folder: Path) -> None:
+def the_backup_fails(site: UnattendedServer, folder: Path) -> None:
     share = folder / "share"
     nightly = garant_in(site.environment | {"GARANT_BACKUP_TARGET": str(share / "garant")})
     share.touch()  # no folder can be made below a file
@@ -257,7 +257,7 @@ def the_backup_fails(site: Installation, folder: Path) -> None:
     site.expect_end(OPERATOR, "backup_failed", "The backup failed")
 
 
-def the_restart_is_no_news(site: Installation) -> None:
+def the_restart_is_no_news(site: UnattendedServer) -> None:
     lasting = {"target_certificate_expiring", "holidays_ending", "credits_to_deduct", "assignee_removed"}
     eventually(lambda: site.read_metric() & {*lasting, "unreachable", "not_ready"} == lasting)
     # Three rounds take minutes in production. Here they can be over before every service has started.
@@ -268,7 +268,7 @@ def the_restart_is_no_news(site: Installation) -> None:
 @pytest.mark.slow
 @mounted
 def test_the_right_person_is_told_once_of_each_fault_and_of_its_end(
-    site: Installation, imap: ImapProxy, disk: SmallDisk, tmp_path: Path, request: pytest.FixtureRequest
+    site: UnattendedServer, imap: ImapProxy, disk: SmallDisk, tmp_path: Path, request: pytest.FixtureRequest
 ) -> None:
     del request  # `mounted` needs it
     with web_server() as shop, web_server() as chat:

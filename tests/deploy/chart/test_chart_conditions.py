@@ -18,16 +18,10 @@ from services.console.settings import ConsoleSettings
 from services.status.settings import StatusSettings
 from shared.settings import KafkaSettings
 from tests.deploy.chart.rendering import Object, component, named, refusal, render
-from tests.deploy.chart.test_chart_policies import said
-from tests.deploy.chart.test_chart_status_public import reached
+from tests.deploy.kit.rendered_chart import reached, read_variables, said
 
 ALWAYS = {"sla", "billing", "support", "probe", "status-page"}
 BY_EMAIL = "--set=console.emailSignIn=true,console.publicUrl=https://garant.example.ch"
-
-
-def read_variables(objects: tuple[Object, ...], name: str = "status") -> dict[str, Object]:
-    container = named(objects, "Deployment", f"garant-{name}")["spec"]["template"]["spec"]["containers"][0]
-    return {one["name"]: one for one in container["env"]}
 
 
 def enter_pod(objects: tuple[Object, ...], name: str, environment: pytest.MonkeyPatch) -> None:

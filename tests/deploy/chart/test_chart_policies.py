@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from typing import Any
 
 import pytest
 import yaml
 
 from tests.deploy.chart.rendering import CHART, EVERY_VALUES, Object, component, named, of_kind, pods, render
+from tests.deploy.kit.rendered_chart import policies, said
 
 OUTSIDES = ("dns", "kafka", "database", "mail", "otlp", "webhooks", "targets", "bucket", "identityProvider")
 CALLERS = ("gateway", "monitoring")
@@ -58,26 +58,6 @@ def connections(values: str) -> list[Connection]:
             to, ports = OWN.get(to, (to, ports))
         found.append((one["from"], to, ports))
     return found
-
-
-def policies(values: str) -> dict[str, Object]:
-    """Of each component, its policy's spec."""
-    found = {}
-    for one in of_kind(render(values), "NetworkPolicy"):
-        selector = one["spec"]["podSelector"]["matchLabels"]
-        found[selector.get("app.kubernetes.io/component", "any")] = one["spec"]
-    return found
-
-
-def said(policy: Object, way: str, peers: str) -> Iterator[tuple[str, tuple[int, ...]]]:
-    """The components that a policy lets in or reaches, each with its ports."""
-    for rule in policy.get(way, ()):
-        for peer in rule.get(peers, ()):
-            labels = peer.get("podSelector", {}).get("matchLabels", {})
-            if "app.kubernetes.io/component" in labels:
-                assert labels["app.kubernetes.io/instance"] == "garant"
-                ports = tuple(port["port"] for port in rule.get("ports", ()))
-                yield labels["app.kubernetes.io/component"], ports
 
 
 @pytest.mark.parametrize("values", EVERY_VALUES)

@@ -6,7 +6,7 @@ import pytest
 
 from services.probe.configuration.agents_file import parse
 from tests.deploy.chart.rendering import named, render
-from tests.services.probe.test_request_counts import QUERIES
+from tests.services.probe.kit.prometheus_answers import QUERIES
 
 TOKEN_FILE = "/etc/garant/prometheus/token"  # noqa: S105
 

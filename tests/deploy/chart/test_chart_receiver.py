@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from tests.deploy.chart.rendering import component, named, of_kind, render
-from tests.deploy.chart.test_chart_conditions import read_variables
+from tests.deploy.kit.rendered_chart import read_variables
 
 OWN_NAME = "--set=receiver.publicUrl=https://probes.example.ch"
 

@@ -7,20 +7,7 @@ import json
 import pytest
 
 from tests.deploy.chart.rendering import EVERY_VALUES, Object, named, pods, render
-from tests.deploy.chart.test_chart_policies import policies, said
-
-
-def reached(objects: tuple[Object, ...], service: str, port: int) -> dict[str, tuple[Object, Object]]:
-    """The containers behind a port of a Service, by name, each with its pod."""
-    spec = named(objects, "Service", service)["spec"]
-    (target,) = (one["targetPort"] for one in spec["ports"] if one["port"] == port)
-    return {
-        container["name"]: (container, pod)
-        for pod in dict(pods(objects)).values()
-        if spec["selector"].items() <= pod["metadata"]["labels"].items()
-        for container in pod["spec"]["containers"]
-        if any(target in (one["name"], one["containerPort"]) for one in container.get("ports", ()))
-    }
+from tests.deploy.kit.rendered_chart import policies, reached, said
 
 
 @pytest.mark.parametrize("service", ["garant-status", "garant-status-public"])

@@ -10,7 +10,7 @@ from random import Random
 from typing import Any
 
 from tests.deploy.cluster.injuries import Injury
-from tests.deploy.cluster.installed import SERVICES, Installation
+from tests.deploy.cluster.installed import SERVICES, HelmRelease
 from tests.deploy.cluster.table import Found, Line
 
 SEED = int(os.environ.get("CLUSTER_SEED") or 1)
@@ -29,7 +29,7 @@ PEAK = "print(next(line.split()[1] for line in open('/proc/1/status') if line.st
 class Run:
     """An installation and its witness, broken in one way after another; `emails` are the subjects sent."""
 
-    def __init__(self, broken: Installation, found: Found) -> None:
+    def __init__(self, broken: HelmRelease, found: Found) -> None:
         self.broken = broken
         self.found = found
         self.emails: list[str] = []

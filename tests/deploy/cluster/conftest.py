@@ -20,7 +20,7 @@ from rich.console import Console
 
 from tests.deploy.cluster.images import Images
 from tests.deploy.cluster.images import images as images_to_try
-from tests.deploy.cluster.installed import Installation
+from tests.deploy.cluster.installed import HelmRelease
 from tests.deploy.cluster.kube import find_tool
 from tests.deploy.cluster.table import Found
 
@@ -77,9 +77,9 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
 
 
 @pytest.fixture(scope="session")
-def trial(images: Images) -> Iterator[Installation]:
+def trial(images: Images) -> Iterator[HelmRelease]:
     """`helm install` with nothing else told than the images."""
-    made = Installation("main", images)
+    made = HelmRelease("main", images)
     made.install(*images.values())
     yield made
     made.remove()

@@ -16,12 +16,12 @@ from random import Random
 from typing import NamedTuple
 
 from tests.deploy.cluster.answers import Pod
-from tests.deploy.cluster.installed import SERVICES, Installation
+from tests.deploy.cluster.installed import SERVICES, HelmRelease
 from tests.deploy.cluster.kube import Failed
 from tests.deploy.cluster.other_charts import with_other_rules
 
 More = Callable[[], None]
-Injure = Callable[[Installation, Random, More], int]
+Injure = Callable[[HelmRelease, Random, More], int]
 FILL = """
 import sys
 with open(sys.argv[1], "wb", buffering=0) as filled:
@@ -52,13 +52,13 @@ class Injury(NamedTuple):
     mail: bool = False
 
 
-def nothing(trial: Installation, rng: Random, more: More) -> int:
+def nothing(trial: HelmRelease, rng: Random, more: More) -> int:
     """No fault: what the others are compared with."""
     more()
     return 0
 
 
-def delete_pods(trial: Installation, rng: Random, more: More) -> int:
+def delete_pods(trial: HelmRelease, rng: Random, more: More) -> int:
     """A pod of every service, one after another at random times; two times of three all get ready between."""
     order = rng.sample(SERVICES, len(SERVICES))
     for component in order:
@@ -70,7 +70,7 @@ def delete_pods(trial: Installation, rng: Random, more: More) -> int:
     return len(order)
 
 
-def kill_pods(trial: Installation, rng: Random, more: More) -> int:
+def kill_pods(trial: HelmRelease, rng: Random, more: More) -> int:
     """The same without a moment to stop in order: kill -9, and its successor may start beside it."""
     order = ["sla", *rng.sample(SERVICES, len(SERVICES)), "sla"]
     for component in order:
@@ -80,17 +80,17 @@ def kill_pods(trial: Installation, rng: Random, more: More) -> int:
     return len(order)
 
 
-def restart_kafka(trial: Installation, rng: Random, more: More) -> int:
+def restart_kafka(trial: HelmRelease, rng: Random, more: More) -> int:
     """Kafka's pod goes, twice: once in order, once killed."""
     return _twice(trial, rng, more, "trial-kafka")
 
 
-def restart_database(trial: Installation, rng: Random, more: More) -> int:
+def restart_database(trial: HelmRelease, rng: Random, more: More) -> int:
     """PostgreSQL's pod goes, twice: once in order, once killed."""
     return _twice(trial, rng, more, "trial-postgres")
 
 
-def drain(trial: Installation, rng: Random, more: More) -> int:
+def drain(trial: HelmRelease, rng: Random, more: More) -> int:
     """A node is drained. What there are two of never goes at once: where they have nowhere else to run, the
     second waits for the first until the node is back."""
     node = trial.kube.pods("sla")[0].node
@@ -111,7 +111,7 @@ def drain(trial: Installation, rng: Random, more: More) -> int:
     return len(gone)
 
 
-def roll_out(trial: Installation, rng: Random, more: More) -> int:
+def roll_out(trial: HelmRelease, rng: Random, more: More) -> int:
     """The services as another version, and back: a rolling upgrade and a rollback."""
     more()
     trial.helm.upgrade(trial.chart, *trial.images.version("-next"))
@@ -122,7 +122,7 @@ def roll_out(trial: Installation, rng: Random, more: More) -> int:
     return 2
 
 
-def other_rules(trial: Installation, rng: Random, more: More) -> int:
+def other_rules(trial: HelmRelease, rng: Random, more: More) -> int:
     """A version with other rules, and back: the new fold nothing until the last of the old has left."""
     chart = with_other_rules(trial.chart)
     old = {pod.name for pod in trial.kube.pods("sla")}
@@ -136,7 +136,7 @@ def other_rules(trial: Installation, rng: Random, more: More) -> int:
     return 2
 
 
-def fill_volumes(trial: Installation, rng: Random, more: More) -> int:
+def fill_volumes(trial: HelmRelease, rng: Random, more: More) -> int:
     """A volume of some services is filled beyond its limit: the kubelet evicts them, a minute later."""
     filled: list[Pod] = []
 
@@ -155,7 +155,7 @@ def fill_volumes(trial: Installation, rng: Random, more: More) -> int:
     return len(filled)
 
 
-def cut_policy(trial: Installation, rng: Random, more: More) -> int:
+def cut_policy(trial: HelmRelease, rng: Random, more: More) -> int:
     """The SLA service is no longer let out to Kafka, and an instance is restarted meanwhile: it waits."""
     policy = "garant-sla"
     way_out = trial.kube.json("get", "networkpolicy", policy)["spec"]["egress"]
@@ -196,7 +196,7 @@ def choose_injuries(told: str) -> tuple[Injury, ...]:
     return tuple(one for one in INJURIES if one.name in names or not names)
 
 
-def _delete(trial: Installation, component: str, rng: Random, *more: str) -> str:
+def _delete(trial: HelmRelease, component: str, rng: Random, *more: str) -> str:
     """Deletes a pod of a component and does not wait; returns its name."""
     pods = trial.kube.pods(component)
     if not pods:  # the one before is still on its way out
@@ -207,15 +207,15 @@ def _delete(trial: Installation, component: str, rng: Random, *more: str) -> str
     return pod
 
 
-def _all_run(trial: Installation, tag: str) -> bool:
+def _all_run(trial: HelmRelease, tag: str) -> bool:
     return {image.rpartition(":")[2] for image in trial.kube.images("billing")} == {tag}
 
 
-def _gone(trial: Installation, uid: str) -> bool:
+def _gone(trial: HelmRelease, uid: str) -> bool:
     return uid not in {pod.uid for pod in trial.kube.pods()}
 
 
-def _twice(trial: Installation, rng: Random, more: More, component: str) -> int:
+def _twice(trial: HelmRelease, rng: Random, more: More, component: str) -> int:
     for how in WAYS_TO_GO:
         time.sleep(rng.uniform(1, 4))
         _delete(trial, component, rng, *how)
@@ -224,7 +224,7 @@ def _twice(trial: Installation, rng: Random, more: More, component: str) -> int:
     return len(WAYS_TO_GO)
 
 
-def _set_egress(trial: Installation, policy: str, rules: list[object]) -> None:
+def _set_egress(trial: HelmRelease, policy: str, rules: list[object]) -> None:
     patch = json.dumps([{"op": "replace", "path": "/spec/egress", "value": rules}])
     try:
         trial.kube("patch", "networkpolicy", policy, "--type=json", f"--patch={patch}")

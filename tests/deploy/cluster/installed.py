@@ -34,7 +34,7 @@ for one in collect_conditions([("sla", SLA.url), ("billing", BILLING.url), *Stat
 Check = Callable[[], object]
 
 
-class Installation:
+class HelmRelease:
     """One release, called `garant`, by default a trial. `kube` and `helm` are of its namespace; `seconds` is
     how long it took from `helm install` to its return, with everything ready."""
 

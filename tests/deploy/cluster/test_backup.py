@@ -12,7 +12,7 @@ from collections.abc import Iterator
 import pytest
 
 from tests.deploy.cluster.images import Images
-from tests.deploy.cluster.installed import Installation
+from tests.deploy.cluster.installed import HelmRelease
 from tests.deploy.cluster.witnessed import LABELS, copied, pod
 
 KEPT = ("billing", "support", "status")
@@ -40,16 +40,16 @@ with psycopg.connect(os.environ["GARANT_BILLING_DATABASE_URL"]) as connection:
 
 
 @pytest.fixture(scope="module")
-def second(images: Images) -> Iterator[Installation]:
+def second(images: Images) -> Iterator[HelmRelease]:
     """A trial of its own, with a witness."""
-    made = Installation("backup", images)
+    made = HelmRelease("backup", images)
     made.install(*images.values())
     made.witness.start()
     yield made
     made.remove()
 
 
-def test_all_that_was_lost_comes_back_from_a_backup(second: Installation) -> None:
+def test_all_that_was_lost_comes_back_from_a_backup(second: HelmRelease) -> None:
     _start_keeper(second)
     _tell(second, "kept")
     assert second.witness.ask("verify")["errors"] == []
@@ -77,12 +77,12 @@ def test_all_that_was_lost_comes_back_from_a_backup(second: Installation) -> Non
     assert done.status == 0, done.out + done.err
 
 
-def test_after_a_restore_new_events_go_on(second: Installation) -> None:
+def test_after_a_restore_new_events_go_on(second: HelmRelease) -> None:
     _tell(second, "after", stories=0)
     assert second.witness.ask("verify", committed=False)["errors"] == []
 
 
-def test_after_a_restore_the_archive_goes_on_and_is_missed_when_it_is_gone(second: Installation) -> None:
+def test_after_a_restore_the_archive_goes_on_and_is_missed_when_it_is_gone(second: HelmRelease) -> None:
     write = ("garant", "archive", "write", LOG)
     second.kube.exec(KEEPER, *write, within_s=600)
     second.kube.python(KEEPER, "import shutil, sys; shutil.rmtree(sys.argv[1])", LOG)
@@ -92,13 +92,13 @@ def test_after_a_restore_the_archive_goes_on_and_is_missed_when_it_is_gone(secon
     second.kube.exec(KEEPER, *write, "--new-archive", within_s=600)
 
 
-def _tell(trial: Installation, fault: str, stories: int = 3) -> None:
+def _tell(trial: HelmRelease, fault: str, stories: int = 3) -> None:
     trial.witness.ask("prepare", fault=fault, stories=stories, seed=1)
     trial.witness.ask("begin", fault=fault, results=100, events=10, targets=40)
     trial.witness.ask("end")
 
 
-def _start_keeper(trial: Installation) -> None:
+def _start_keeper(trial: HelmRelease) -> None:
     env = []
     for service in KEPT:
         workload = trial.kube.json("get", "deployment", f"garant-{service}")
@@ -109,7 +109,7 @@ def _start_keeper(trial: Installation) -> None:
     trial.kube("wait", "--for=condition=Ready", "--timeout=120s", f"pod/{KEEPER}")
 
 
-def _stop_everything(trial: Installation) -> dict[str, int]:
+def _stop_everything(trial: HelmRelease) -> dict[str, int]:
     """Stops what is no store; returns how many of each there were."""
     listed = trial.kube.json(
         "get", "deployments,statefulsets", "--selector=app.kubernetes.io/instance=garant"
@@ -125,7 +125,7 @@ def _stop_everything(trial: Installation) -> dict[str, int]:
     return replicas
 
 
-def _lose_volumes(trial: Installation) -> None:
+def _lose_volumes(trial: HelmRelease) -> None:
     """Kafka and PostgreSQL come back empty."""
     for store in STORES:
         trial.kube("scale", f"statefulset/garant-{store}", "--replicas=0")

@@ -13,7 +13,7 @@ import pytest
 
 from tests.deploy.cluster.breaking import NO_CAPS, Run
 from tests.deploy.cluster.injuries import Injury, choose_injuries
-from tests.deploy.cluster.installed import Installation
+from tests.deploy.cluster.installed import HelmRelease
 from tests.deploy.cluster.kube import Failed
 from tests.deploy.cluster.table import Found
 
@@ -22,7 +22,7 @@ TWO = ("--set", "sla.replicas=2", "--set", "billing.replicas=2")
 
 
 @pytest.fixture(scope="module")
-def run(trial: Installation, found: Found) -> Run:
+def run(trial: HelmRelease, found: Found) -> Run:
     """The trial with two of what can be two."""
     trial.helm.upgrade(trial.chart, *TWO, *NO_CAPS)
     trial.kube.wait_ready()

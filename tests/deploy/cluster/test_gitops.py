@@ -12,7 +12,7 @@ from services.sla.projections.rules_version import RULES_VERSION
 from tests.deploy.chart.argo import copy_chart, documented, is_hook, waves
 from tests.deploy.chart.rendering import objects_of, of_kind, run
 from tests.deploy.cluster.images import RULES
-from tests.deploy.cluster.installed import COMPONENTS, Installation
+from tests.deploy.cluster.installed import COMPONENTS, HelmRelease
 from tests.deploy.cluster.other_charts import OTHER_RULES, with_other_rules
 
 USER_ID = 1_000_680_000
@@ -21,7 +21,7 @@ OWN_VALUES = {"userId": USER_ID, "billing": {"extraEnv": [{"name": "GARANT_LOG_L
 
 @pytest.fixture(scope="module")
 def synced(images, tmp_path_factory):
-    trial = Installation("gitops", images)
+    trial = HelmRelease("gitops", images)
     trial.chart = copy_chart(tmp_path_factory.mktemp("git"))
     trial.kube.remove()
     trial.kube.make()

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.deploy.cluster.installed import CHART, Installation
+from tests.deploy.cluster.installed import CHART, HelmRelease
 from tests.deploy.cluster.kube import Helm, Kube
 from tests.deploy.cluster.witnessed import let_in, namespace_peer, pod
 
@@ -38,7 +38,7 @@ BY_VALUES = [
 
 
 @pytest.fixture(scope="module")
-def helm(trial: Installation) -> Iterator[Helm]:
+def helm(trial: HelmRelease) -> Iterator[Helm]:
     """helm in an empty namespace, from which the stores of the trial are reached under their own names."""
     kube = Kube("garant-test-mistakes")
     kube.remove()
@@ -70,42 +70,42 @@ def refused(helm: Helm) -> Iterator[Helm]:
 
 @pytest.mark.parametrize(("values", "line"), BY_VALUES, ids=lambda it: it[-1] if isinstance(it, list) else "")
 def test_wrong_values_are_refused_before_anything_is_sent(
-    refused: Helm, trial: Installation, values: list[str], line: str
+    refused: Helm, trial: HelmRelease, values: list[str], line: str
 ) -> None:
     _refuses(refused, trial, line, *values)
 
 
-def test_secrets_that_are_not_there_are_named(refused: Helm, trial: Installation) -> None:
+def test_secrets_that_are_not_there_are_named(refused: Helm, trial: HelmRelease) -> None:
     _refuses(
         refused, trial, r"Secret billing .* is not in namespace garant-test-mistakes: create", *PRODUCTION
     )
 
 
-def test_the_keys_of_the_bucket_must_be_there(refused: Helm, trial: Installation) -> None:
+def test_the_keys_of_the_bucket_must_be_there(refused: Helm, trial: HelmRelease) -> None:
     _make_secrets(refused.kube, trial)
     bucket = ("--set", "archive.location=s3://garant/production,archive.secret=bucket")
     _refuses(refused, trial, r"Secret bucket .* create it with AWS_ACCESS_KEY_ID", *PRODUCTION, *bucket)
 
 
-def test_a_secret_without_a_key_is_named_with_the_key(refused: Helm, trial: Installation) -> None:
+def test_a_secret_without_a_key_is_named_with_the_key(refused: Helm, trial: HelmRelease) -> None:
     _make_secrets(refused.kube, trial, support=None)
     _refuses(refused, trial, r"Secret support .* has no database-url: add it", *PRODUCTION)
 
 
-def test_a_kafka_with_too_few_brokers_for_the_replicas(refused: Helm, trial: Installation) -> None:
+def test_a_kafka_with_too_few_brokers_for_the_replicas(refused: Helm, trial: HelmRelease) -> None:
     _make_secrets(refused.kube, trial)
     line = r"error: kafka: GARANT_KAFKA_REPLICATION is 3, .* has 1 broker"
     _refuses(refused, trial, line, *PRODUCTION, "--set", "kafka.prefix=other-")
 
 
-def test_more_copies_of_topics_that_exist_than_there_are_brokers(refused: Helm, trial: Installation) -> None:
+def test_more_copies_of_topics_that_exist_than_there_are_brokers(refused: Helm, trial: HelmRelease) -> None:
     _make_secrets(refused.kube, trial)
     line = r"error: kafka: GARANT_KAFKA_REPLICATION is 3, .* has 1 broker"
     said = _refuses(refused, trial, line, *PRODUCTION)
     assert said.count("error: kafka:") == 1
 
 
-def test_topics_with_other_partition_counts(refused: Helm, trial: Installation) -> None:
+def test_topics_with_other_partition_counts(refused: Helm, trial: HelmRelease) -> None:
     _make_secrets(refused.kube, trial)
     more = ("--set", "kafka.accountPartitions=5")
     _refuses(
@@ -113,13 +113,13 @@ def test_topics_with_other_partition_counts(refused: Helm, trial: Installation) 
     )
 
 
-def test_a_kafka_that_is_not_there(refused: Helm, trial: Installation) -> None:
+def test_a_kafka_that_is_not_there(refused: Helm, trial: HelmRelease) -> None:
     _make_secrets(refused.kube, trial)
     more = ("--set", "kafka.bootstrap=nowhere:9092")
     _refuses(refused, trial, r"error: kafka: .*nowhere:9092", *PRODUCTION, *more)
 
 
-def test_a_database_of_a_newer_schema(refused: Helm, trial: Installation) -> None:
+def test_a_database_of_a_newer_schema(refused: Helm, trial: HelmRelease) -> None:
     url = _url(trial, "billing")
     admin = re.sub(r"//billing:(.*)/billing$", r"//garant_trial:\1/postgres", url)
     trial.kube.python("deployment/garant-billing", NEWER, admin)
@@ -127,14 +127,14 @@ def test_a_database_of_a_newer_schema(refused: Helm, trial: Installation) -> Non
     _refuses(refused, trial, r"error: billing: .* has schema 9999, which this version does not", *PRODUCTION)
 
 
-def test_a_password_that_the_database_does_not_take(refused: Helm, trial: Installation) -> None:
+def test_a_password_that_the_database_does_not_take(refused: Helm, trial: HelmRelease) -> None:
     url = re.sub(r":[^:@]*@", ":wrong@", _url(trial, "billing"))
     _make_secrets(refused.kube, trial, billing=url)
     said = _refuses(refused, trial, r"error: billing: .*password authentication failed", *PRODUCTION)
     assert ":wrong@" not in said
 
 
-def test_an_upgrade_that_cannot_work_changes_nothing(trial: Installation) -> None:
+def test_an_upgrade_that_cannot_work_changes_nothing(trial: HelmRelease) -> None:
     before = {pod.uid for pod in trial.kube.pods()}
     done = trial.helm.upgrade(trial.chart, "--set", "kafka.accountPartitions=5", check=False)
     assert done.status != 0
@@ -145,7 +145,7 @@ def test_an_upgrade_that_cannot_work_changes_nothing(trial: Installation) -> Non
     trial.helm.rollback()
 
 
-def test_pods_of_less_than_the_restricted_standard_are_not_even_made(helm: Helm, trial: Installation) -> None:
+def test_pods_of_less_than_the_restricted_standard_are_not_even_made(helm: Helm, trial: HelmRelease) -> None:
     """That the namespaces of these tests do hold the chart to it."""
     loose = pod("loose", trial.images.tests, ["-c", "pass"])
     loose["spec"]["containers"][0]["securityContext"].pop("capabilities")
@@ -153,7 +153,7 @@ def test_pods_of_less_than_the_restricted_standard_are_not_even_made(helm: Helm,
         helm.kube.apply(loose)
 
 
-def _refuses(helm: Helm, trial: Installation, line: str, *more: str) -> str:
+def _refuses(helm: Helm, trial: HelmRelease, line: str, *more: str) -> str:
     """That an installation ends with a line like `line`, and leaves nothing; returns what was said."""
     done = helm.install(CHART, *trial.images.values(), *more, check=False)
     said = done.out + done.err
@@ -169,12 +169,12 @@ def _line(said: str, pattern: str) -> list[str]:
     return [line for line in said.splitlines() if re.search(pattern, line)]
 
 
-def _url(trial: Installation, service: str) -> str:
+def _url(trial: HelmRelease, service: str) -> str:
     data = trial.kube.json("get", "secret", f"garant-{service}")["data"]
     return base64.b64decode(data["database-url"]).decode()
 
 
-def _make_secrets(kube: Kube, trial: Installation, **urls: str | None) -> None:
+def _make_secrets(kube: Kube, trial: HelmRelease, **urls: str | None) -> None:
     """A Secret for each service, with the trial's databases, or `urls`; None leaves the URL out."""
     labels = {"garant.ch/test": "mistakes"}
     for service in SERVICES:

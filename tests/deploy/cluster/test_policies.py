@@ -19,7 +19,7 @@ from tests.deploy.cluster.connections import (
     differences,
     places,
 )
-from tests.deploy.cluster.installed import CHART, Installation
+from tests.deploy.cluster.installed import CHART, HelmRelease
 from tests.deploy.cluster.kube import Kube
 from tests.deploy.cluster.table import Found
 from tests.deploy.cluster.witnessed import pod
@@ -38,7 +38,7 @@ def connections() -> list[dict[str, Any]]:
 
 
 @pytest.fixture(scope="module")
-def origins(trial: Installation) -> Iterator[dict[str, str]]:
+def origins(trial: HelmRelease) -> Iterator[dict[str, str]]:
     """A pod to try from for each component, and a stranger in the same namespace."""
     made = [
         pod(f"as-{name}", trial.images.tests, SLEEP, labels={**RELEASE, "app.kubernetes.io/component": name})
@@ -54,7 +54,7 @@ def origins(trial: Installation) -> Iterator[dict[str, str]]:
 
 
 @pytest.fixture(scope="module")
-def elsewhere(trial: Installation) -> Iterator[tuple[Kube, str]]:
+def elsewhere(trial: HelmRelease) -> Iterator[tuple[Kube, str]]:
     """Another namespace with a pod that listens on 8080: (it, the pod's address)."""
     kube = Kube("garant-test-elsewhere")
     kube.remove()
@@ -66,7 +66,7 @@ def elsewhere(trial: Installation) -> Iterator[tuple[Kube, str]]:
 
 
 def test_every_connection_is_open_and_no_other_way(
-    trial: Installation, origins: dict[str, str], connections: list[dict[str, Any]], found: Found
+    trial: HelmRelease, origins: dict[str, str], connections: list[dict[str, Any]], found: Found
 ) -> None:
     addresses = {name: trial.kube.pods(name)[0].ip for name in PORTS}
     tried: dict[Way, str] = {}
@@ -84,7 +84,7 @@ def test_every_connection_is_open_and_no_other_way(
 
 
 def test_nobody_in_another_namespace_reaches_anything(
-    trial: Installation, elsewhere: tuple[Kube, str]
+    trial: HelmRelease, elsewhere: tuple[Kube, str]
 ) -> None:
     kube, own = elsewhere
     wanted = places({name: trial.kube.pods(name)[0].ip for name in PORTS})
@@ -95,7 +95,7 @@ def test_nobody_in_another_namespace_reaches_anything(
 
 
 def test_only_agents_reach_what_is_outside(
-    trial: Installation, origins: dict[str, str], elsewhere: tuple[Kube, str]
+    trial: HelmRelease, origins: dict[str, str], elsewhere: tuple[Kube, str]
 ) -> None:
     """They have to probe anything; the status page's webhooks go to public addresses only."""
     _, address = elsewhere
@@ -105,7 +105,7 @@ def test_only_agents_reach_what_is_outside(
         assert (how == "open") == wanted, f"{origin} to a pod outside: {how}"
 
 
-def test_names_are_looked_up_from_every_pod(trial: Installation, origins: dict[str, str]) -> None:
+def test_names_are_looked_up_from_every_pod(trial: HelmRelease, origins: dict[str, str]) -> None:
     source = "import socket; print(socket.gethostbyname('garant-trial-kafka'))"
     for origin, name in origins.items():
         assert trial.kube.python(name, source).count(".") == 3, origin

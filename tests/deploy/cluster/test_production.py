@@ -15,7 +15,7 @@ from tests.deploy.cluster.beside import APP, ARCHIVE_CLAIM, EVERY_CUT, INSTALL, 
 from tests.deploy.cluster.breaking import NO_CAPS, Run
 from tests.deploy.cluster.images import Images
 from tests.deploy.cluster.injuries import WAYS_TO_GO, Injury, More
-from tests.deploy.cluster.installed import FETCH, SERVICES, SUMMARY, Installation, state_in
+from tests.deploy.cluster.installed import FETCH, SERVICES, SUMMARY, HelmRelease, state_in
 from tests.deploy.cluster.kafka_node import NODES
 from tests.deploy.cluster.table import Found
 from tests.deploy.cluster.witnessed import let_in, namespace_peer
@@ -35,8 +35,8 @@ def beside(images: Images) -> Iterator[Beside]:
 @pytest.fixture(scope="module")
 def production(
     beside: Beside, images: Images, tmp_path_factory: pytest.TempPathFactory
-) -> Iterator[Installation]:
-    made = Installation("production", images)
+) -> Iterator[HelmRelease]:
+    made = HelmRelease("production", images)
     made.witness = beside.witness
     values = written(beside.values(), tmp_path_factory.mktemp("production"))
     made.install("--values", str(values), *images.version(""), *NO_CAPS, first=beside.first())
@@ -50,11 +50,11 @@ def production(
 
 
 @pytest.fixture(scope="module")
-def run(production: Installation, found: Found) -> Run:
+def run(production: HelmRelease, found: Found) -> Run:
     return Run(production, found)
 
 
-def test_two_of_every_service_get_ready(production: Installation, found: Found) -> None:
+def test_two_of_every_service_get_ready(production: HelmRelease, found: Found) -> None:
     found.figures["production: helm install to ready, s"] = production.seconds
     counts = {name: len(production.kube.pods(name)) for name in SERVICES}
     assert counts == dict.fromkeys(SERVICES, 2) | {"probe": AGENTS}
@@ -64,14 +64,14 @@ def test_two_of_every_service_get_ready(production: Installation, found: Found) 
     production.check_that_all_are_well()
 
 
-def test_everything_is_kept_three_times(production: Installation, beside: Beside) -> None:
+def test_everything_is_kept_three_times(production: HelmRelease, beside: Beside) -> None:
     partitions, few, _ = beside.copies()
     assert partitions > 50
     assert few == 0
 
 
 def test_a_cut_is_on_the_page_and_deducted_from_the_next_invoice(
-    production: Installation, beside: Beside
+    production: HelmRelease, beside: Beside
 ) -> None:
     beside.python(EVERY_CUT)
     starts_on = datetime.datetime.now(datetime.UTC).date().replace(day=1).isoformat()
@@ -97,7 +97,7 @@ def test_a_cut_is_on_the_page_and_deducted_from_the_next_invoice(
 
 
 def test_the_archive_is_written_and_an_emptied_volume_is_refused_until_it_is_accepted(
-    production: Installation,
+    production: HelmRelease,
 ) -> None:
     kube = production.kube
 
@@ -140,11 +140,11 @@ def test_the_archive_is_written_and_an_emptied_volume_is_refused_until_it_is_acc
     assert has_succeeded, log
 
 
-def test_a_broker_of_three_may_go_at_any_time(production: Installation, beside: Beside, run: Run) -> None:
+def test_a_broker_of_three_may_go_at_any_time(production: HelmRelease, beside: Beside, run: Run) -> None:
     """Once in order, once killed."""
     before = {pod.uid for pod in production.kube.pods()}
 
-    def lose_brokers(_: Installation, rng: Random, more: More) -> int:
+    def lose_brokers(_: HelmRelease, rng: Random, more: More) -> int:
         for node, how in zip(rng.sample(range(NODES), len(WAYS_TO_GO)), WAYS_TO_GO, strict=True):
             time.sleep(rng.uniform(1, 4))
             beside.kube("delete", "pod", f"kafka-{node}", "--wait=false", *how)
@@ -159,15 +159,13 @@ def test_a_broker_of_three_may_go_at_any_time(production: Installation, beside: 
     run.found.figures["restarted when brokers were lost"] = restarted
 
 
-def test_passwords_are_changed_and_nothing_is_lost(
-    production: Installation, beside: Beside, run: Run
-) -> None:
+def test_passwords_are_changed_and_nothing_is_lost(production: HelmRelease, beside: Beside, run: Run) -> None:
     """As docs/operations/secrets.md tells it."""
     sets = production.kube.json("get", "statefulsets", "--selector=app.kubernetes.io/component=sla")
     rules = sets["items"][0]["metadata"]["name"]
     workloads = {"billing": "deployment/garant-billing", "sla": f"statefulset/{rules}"}
 
-    def rotate(_: Installation, rng: Random, more: More) -> int:
+    def rotate(_: HelmRelease, rng: Random, more: More) -> int:
         for service, workload in workloads.items():
             beside.change_password(service)
             production.kube.apply(beside.secret(service))
@@ -179,6 +177,6 @@ def test_passwords_are_changed_and_nothing_is_lost(
     run.survives(Injury("passwords", "passwords changed", rotate))
 
 
-def test_a_clean_replay_agrees_with_topics_and_books(production: Installation, beside: Beside) -> None:
+def test_a_clean_replay_agrees_with_topics_and_books(production: HelmRelease, beside: Beside) -> None:
     done = beside.kube.exec("witness", "garant", "verify", within_s=600, check=False)
     assert done.status == 0, done.out + done.err

@@ -9,7 +9,7 @@ from contextlib import contextmanager
 
 from tests.deploy.cluster.answers import Pod
 from tests.deploy.cluster.connections import PORTS, TRY, asked, places
-from tests.deploy.cluster.installed import DEMO, Installation
+from tests.deploy.cluster.installed import DEMO, HelmRelease
 
 STATUS = "deployment/garant-status"
 ASK = """
@@ -26,7 +26,7 @@ TITLE = "Logins are slow"
 
 
 @contextmanager
-def stopped(trial: Installation, component: str, kind: str = "statefulset") -> Iterator[None]:
+def stopped(trial: HelmRelease, component: str, kind: str = "statefulset") -> Iterator[None]:
     workload = f"{kind}/garant-{component}"
     trial.kube("scale", workload, "--replicas=0")
     try:
@@ -35,12 +35,12 @@ def stopped(trial: Installation, component: str, kind: str = "statefulset") -> I
         trial.kube("scale", workload, "--replicas=1")
 
 
-def ask(trial: Installation, pod: Pod, path: str) -> str:
+def ask(trial: HelmRelease, pod: Pod, path: str) -> str:
     """What a pod itself answers on the staff's port."""
     return trial.kube.python(DEMO, ASK, f"http://{pod.ip}:28088{path}")
 
 
-def is_served(trial: Installation) -> bool:
+def is_served(trial: HelmRelease) -> bool:
     """Whether both Services have the page, with what was measured and what staff wrote."""
     for service in ("status", "status-public"):
         (component,) = json.loads(trial.fetch("/api/uptime.json", service))["components"]
@@ -49,7 +49,7 @@ def is_served(trial: Installation) -> bool:
     return True
 
 
-def serves_on(trial: Installation, pod: Pod, metric: str) -> None:
+def serves_on(trial: HelmRelease, pod: Pod, metric: str) -> None:
     """The pod stays in the Service for longer than its readiness probe takes to fail, says what is away, and
     is back in the Service after a restart."""
     trial.until(lambda: f"{metric} 1.0" in ask(trial, pod, "/metrics"), f"{metric} alerts")
@@ -68,7 +68,7 @@ def serves_on(trial: Installation, pod: Pod, metric: str) -> None:
     trial.until(lambda: is_served(trial), "the page is served after the restart", 30)
 
 
-def test_the_public_pod_reaches_only_the_origin_and_serves_without_it(trial: Installation) -> None:
+def test_the_public_pod_reaches_only_the_origin_and_serves_without_it(trial: HelmRelease) -> None:
     trial.kube.wait_ready()
     (public,) = trial.kube.pods("status-public")
     others = [
@@ -85,7 +85,7 @@ def test_the_public_pod_reaches_only_the_origin_and_serves_without_it(trial: Ins
         assert "<html" in trial.fetch("/en/")
 
 
-def test_the_page_is_served_while_kafka_or_postgresql_is_stopped(trial: Installation) -> None:
+def test_the_page_is_served_while_kafka_or_postgresql_is_stopped(trial: HelmRelease) -> None:
     trial.kube.wait_ready()
     (pod,) = trial.kube.pods("status")
     opened = ("incident", "open", "--title", TITLE, "--text", "We look into it.", "--impact", "minor")

@@ -10,7 +10,7 @@ from garant.events import MaintenanceAnnounced
 from garant.events.codec import encode
 from garant.time import Instant
 from services.sla.checkpoints.store import INTERVAL
-from tests.deploy.cluster.installed import DEMO, SUMMARY, Installation
+from tests.deploy.cluster.installed import DEMO, SUMMARY, HelmRelease
 
 PUBLISH = (
     "import sys; from cli.publish import publish_lines as p; p([sys.argv[1].encode()] * int(sys.argv[2]))"
@@ -18,7 +18,7 @@ PUBLISH = (
 LONG_AGO = Instant(0)
 
 
-def test_an_outage_is_on_the_page_deducted_from_the_next_invoice_and_proven(trial: Installation) -> None:
+def test_an_outage_is_on_the_page_deducted_from_the_next_invoice_and_proven(trial: HelmRelease) -> None:
     trial.until(lambda: trial.shown() == "operational", "the page says that the demonstration is up")
     broken = trial.garant("demo", "break").out
     since = re.search(r"demo-app has been down since (\S+)", broken)
@@ -51,7 +51,7 @@ def test_an_outage_is_on_the_page_deducted_from_the_next_invoice_and_proven(tria
 
 
 def test_a_mail_is_acknowledged_with_its_deadline_and_work_on_it_leads_to_a_warning(
-    trial: Installation,
+    trial: HelmRelease,
 ) -> None:
     said = trial.garant("demo", "write", "[serious] The export fails", "--text", "It stops at page 3.").out
     assert "First response by" in said, said

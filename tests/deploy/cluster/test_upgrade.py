@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from tests.deploy.cluster.images import Images, released_images
-from tests.deploy.cluster.installed import CHART, COMPONENTS, Installation
+from tests.deploy.cluster.installed import CHART, COMPONENTS, HelmRelease
 from tests.deploy.cluster.kube import Failed, run
 from tests.deploy.cluster.other_charts import RELEASE, RELEASE_COMMIT, check_out_release, with_variable_twice
 from tests.deploy.cluster.table import Found
@@ -31,11 +31,11 @@ def released(sources: Path) -> Images:
 
 
 @pytest.fixture(scope="module")
-def upgraded(images: Images, sources: Path, released: Images) -> Iterator[Installation]:
+def upgraded(images: Images, sources: Path, released: Images) -> Iterator[HelmRelease]:
     """A trial of the release's chart and images, with a witness of this work tree. Billing has a variable
     twice, as if the trial had come from 0.4.0."""
     chart = with_variable_twice(sources / "deploy" / "chart", "billing", "GARANT_LOG_LEVEL")
-    made = Installation("upgrade", images)
+    made = HelmRelease("upgrade", images)
     made.install(*released.values(), REPEATED_VARIABLE, chart=chart)
     (billing,) = made.kube.json("get", "deployment/garant-billing")["spec"]["template"]["spec"]["containers"]
     assert [one["name"] for one in billing["env"]].count("GARANT_LOG_LEVEL") == 2
@@ -45,7 +45,7 @@ def upgraded(images: Images, sources: Path, released: Images) -> Iterator[Instal
 
 
 def test_an_upgrade_from_the_last_release_keeps_everything(
-    upgraded: Installation, images: Images, released: Images, found: Found
+    upgraded: HelmRelease, images: Images, released: Images, found: Found
 ) -> None:
     found.figures["upgraded from"] = f"{RELEASE} ({RELEASE_COMMIT[:8]})"
     assert released != images
@@ -54,14 +54,14 @@ def test_an_upgrade_from_the_last_release_keeps_everything(
     assert _running(upgraded) == {images}
 
 
-def test_a_variable_that_replaces_one_of_the_chart_survives_the_upgrade(upgraded: Installation) -> None:
+def test_a_variable_that_replaces_one_of_the_chart_survives_the_upgrade(upgraded: HelmRelease) -> None:
     """The installation lists both variables, and a patch that removes one of them removes both."""
     asked = "import os; print(os.environ.get('GARANT_LOG_LEVEL'))"
     assert upgraded.kube.python("deployment/garant-billing", asked).strip() == "warning"
 
 
 def test_a_rollback_keeps_everything(
-    upgraded: Installation, images: Images, released: Images, sources: Path
+    upgraded: HelmRelease, images: Images, released: Images, sources: Path
 ) -> None:
     """A release refuses databases that later migrations have changed, and the upgraded pods work on. The
     manual's command then lets Helm forget the attempt."""
@@ -103,12 +103,12 @@ def _read_kubectl_commands(page):
     return [shlex.split(one) for one in re.findall(r"^    kubectl (.*)", text, re.M)]
 
 
-def _running(trial: Installation) -> set[Images]:
+def _running(trial: HelmRelease) -> set[Images]:
     names = {pod.image for pod in trial.kube.pods() if pod.component in COMPONENTS}
     return {Images(name.rpartition("/")[0], name.rpartition(":")[2]) for name in names}
 
 
-def _told_while(trial: Installation, fault: str, change: Callable[[], object]) -> None:
+def _told_while(trial: HelmRelease, fault: str, change: Callable[[], object]) -> None:
     secrets = _secrets(trial)
     trial.witness.ask("prepare", fault=fault, stories=3, seed=1)
     trial.witness.ask("begin", fault=fault, **LOAD)
@@ -124,6 +124,6 @@ def _told_while(trial: Installation, fault: str, change: Callable[[], object]) -
     assert all(after[name] == secrets[name] for name in kept), "a trial keeps its passwords"
 
 
-def _secrets(trial: Installation) -> dict[str, object]:
+def _secrets(trial: HelmRelease) -> dict[str, object]:
     items = trial.kube.json("get", "secrets", "--selector=app.kubernetes.io/instance=garant")["items"]
     return {one["metadata"]["name"]: one["data"] for one in items}

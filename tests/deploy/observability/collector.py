@@ -9,8 +9,11 @@ from contextlib import contextmanager
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any
 
+import pytest
 from msgspec import Struct
 from opentelemetry.proto.collector.trace.v1.trace_service_pb2 import ExportTraceServiceRequest
+
+from shared.tracing import spans
 
 
 class Span(Struct, frozen=True):
@@ -113,3 +116,14 @@ def _span(service: str, one: Any) -> Span:
 
 def _attributes(attributes: Any) -> dict[str, Any]:
     return {one.key: getattr(one.value, one.value.WhichOneof("value")) for one in attributes}
+
+
+@pytest.fixture
+def collector(monkeypatch: pytest.MonkeyPatch) -> Iterator[Collector]:
+    """Gets the spans of this process."""
+    with run_collector() as collector:
+        for name, value in collector.environment.items():
+            monkeypatch.setenv(name, value)
+        monkeypatch.setattr(spans, "_exporter", None)
+        spans.start_tracing("garant-test", "", "")
+        yield collector

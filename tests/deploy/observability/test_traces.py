@@ -2,34 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from itertools import pairwise
 from pathlib import Path
-
-import pytest
 
 from shared.kafka.blocking_reader import read_topic
 from shared.kafka.publish import publish_events
 from shared.settings import KafkaSettings
 from shared.topics import CREDITS, JOURNAL, PROBE_RESULTS
-from shared.tracing import spans
 from shared.tracing.context import TRACEPARENT, Trace
-from tests.deploy.observability.collector import Collector, run_collector
+from tests.deploy.observability.collector import Collector, collector
 from tests.services.billing.kit.service import run_service
 from tests.services.sla.kit.service import EXPECTED_CREDITS, october, sla_service, subscription
 
+__all__ = ["collector"]
+
 (CREDIT,) = EXPECTED_CREDITS
-
-
-@pytest.fixture
-def collector(monkeypatch: pytest.MonkeyPatch) -> Iterator[Collector]:
-    """Gets the spans of this process."""
-    with run_collector() as collector:
-        for name, value in collector.environment.items():
-            monkeypatch.setenv(name, value)
-        monkeypatch.setattr(spans, "_exporter", None)
-        spans.start_tracing("garant-test", "", "")
-        yield collector
 
 
 async def test_one_trace_leads_from_the_probe_result_to_the_ledger_entry(

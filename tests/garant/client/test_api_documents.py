@@ -9,21 +9,11 @@ from pathlib import Path
 import pytest
 from fastapi.testclient import TestClient
 
+from tests.garant.kit.apis import SUBSCRIPTION
 from tests.kit.databases import KINDS, SetClock, migrated_database
 from tests.services.billing.kit.basics import book, credit
 from tests.shared.kit.api_requests import check_response, send_random_requests
 from tests.shared.kit.apis import APIS, DATABASES, TOKEN
-
-SUBSCRIPTION = {
-    "account": "A-1",
-    "subscription": "S-1",
-    "deployment": "cloud",
-    "targets": [],
-    "price": "1.00",
-    "term": "year",
-    "starts_on": "2026-01-01",
-    "language": "fr",
-}
 
 
 @pytest.fixture

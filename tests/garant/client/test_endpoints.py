@@ -1,8 +1,6 @@
 """The contracts agree with the services' routes, and with the way in which the product calls them."""
 
 import ast
-import inspect
-import re
 import subprocess
 import sys
 from collections.abc import Sequence
@@ -10,14 +8,13 @@ from functools import cache
 from importlib import import_module
 from types import NoneType
 from typing import get_args
-from unittest.mock import MagicMock
 
 import pytest
 from fastapi.routing import iter_route_contexts
 
 from garant.client.endpoint import Endpoint
 from garant.client.reading import find_reader
-from shared.web.api import PORTAL_PREFIX
+from tests.garant.kit.apis import build_api, name_route
 from tests.kit.source_files import ROOT, module, read_product, sources
 from tests.shared.kit.apis import APIS
 from tests.system.upgrade.surface import api_routes, gather
@@ -26,24 +23,6 @@ pytestmark = pytest.mark.slow  # `make check` runs these, too
 
 FOR_OUTSIDERS = {"POST /zammad"}
 IN_EVERY_SERVICE = ("garant/client/activity.py", "garant/client/batch.py")
-ALSO_FOR_PORTAL = ("account_routes", "account_budget_routes", "credit_review_routes", "statement_routes")
-
-
-def name_route(method, path):
-    return f"{method} {re.sub(r'{[^}]*}', '{}', path)}"
-
-
-@cache
-def build_api(service):
-    """With the routes that the service's process adds."""
-    api = APIS[service](MagicMock())
-    for name, build in vars(import_module(f"services.{service}.app")).items():
-        if name.endswith("_routes") and build.__module__.startswith("services."):
-            routes = build(*(MagicMock() for _ in inspect.signature(build).parameters))
-            own = PORTAL_PREFIX if name in ("portal_evidence_routes", "own_incident_routes") else ""
-            for prefix in ("", PORTAL_PREFIX) if name in ALSO_FOR_PORTAL else (own,):
-                api.include_router(routes, prefix=prefix)
-    return api
 
 
 @cache

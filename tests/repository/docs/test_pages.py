@@ -11,7 +11,8 @@ import pytest
 
 from cli.format1.command import upgrade
 from cli.main import app
-from tests.repository.docs.test_reference import PAGES, ROOT, named, settings_variables
+from cli.platform.check_home import settings_variables
+from tests.repository.kit.manual import PAGES, ROOT, named
 
 pytestmark = pytest.mark.slow  # `make check` runs these, too
 

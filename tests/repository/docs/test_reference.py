@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import re
 from hashlib import sha256
-from pathlib import Path
 from typing import Any, get_args
 
 import pytest
@@ -21,27 +20,15 @@ from services.sla.audit.explain.explanation import Explanation
 from shared.kafka.topic_admin import topic_config
 from shared.locations.formats import FORMATS
 from shared.topics import TOPICS, Spread
+from tests.repository.kit.manual import ROOT, section
 
-ROOT = Path(__file__).resolve().parents[3]
 REFERENCE = ROOT / "docs" / "reference"
-PAGES = sorted([*ROOT.glob("*.md"), *(ROOT / "docs").rglob("*.md")])
 LOCATION_RECORDS = (
     events.LocationConfigured,
     events.ReferenceHostsConfigured,
     *get_args(events.LocationEvent),
 )
 RECORDS = (*get_args(events.Event), *get_args(events.EmittedEvent), *LOCATION_RECORDS)
-
-
-def named(path: Path) -> str:
-    return str(path.relative_to(ROOT))
-
-
-def section(page: Path, title: str) -> str:
-    """The text under the heading `title`, up to the next heading."""
-    found = re.search(rf"^#+ {re.escape(title)}\n(.*?)(?=^#|\Z)", page.read_text(), re.S | re.M)
-    assert found, f"{named(page)} has no section {title!r}"
-    return found[1]
 
 
 @pytest.mark.parametrize("record", RECORDS, ids=lambda record: record.__name__)

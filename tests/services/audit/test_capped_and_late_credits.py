@@ -1,43 +1,34 @@
 """Explanations, previews, comparisons and evidence under terms with caps, late credits and requests."""
 
-import json
 from datetime import date
 from decimal import Decimal
 from fractions import Fraction
-from functools import partial
-from types import SimpleNamespace
 from unittest.mock import MagicMock
 
 import pytest
 from click.testing import CliRunner
-from markupsafe import Markup
 from msgspec.structs import replace
 
 from cli.main import app
 from cli.outages.credit_report import credits_as_json
 from garant import events
 from garant import terms as t
-from garant.client.billing.credits import GET_CREDIT
 from garant.events.codec import decode_entry_with_event, encode
 from garant.time import HOUR, format_instant
-from services.console.pages.context import PageContext
-from services.console.pages.renderer import read_locale, render_page
-from services.console.screens.credits.explanation import add_explanation
 from services.sla.audit import monitoring_gaps
 from services.sla.audit.credit_preview import preview_partition
 from services.sla.audit.explain.credit_proof import explain_from_checkpoints
-from services.sla.audit.explain.quick_explanation import ExplainedCredit
 from services.sla.audit.explain.request_sums import RequestSum
 from services.sla.checkpoints import store
 from services.sla.checkpoints.contents import credit_state
 from services.sla.checkpoints.writer import update_checkpoints
 from shared.figures.gaps import read_basis
 from shared.topics import SUBSCRIPTION_EVENTS
-from tests.cli.audit.test_what_if import rows, what_if
-from tests.services.audit.evidence.test_evidence import events_in, file_of
+from tests.services.audit.kit.evidence import events_in, file_of
 from tests.services.audit.kit.example_journal import journal
-from tests.services.audit.test_other_terms import MONTH, OUTAGE, explain
-from tests.services.sla.checkpoints.test_checkpoints import record, send
+from tests.services.audit.kit.explanations import MONTH, OUTAGE, explain, page_of
+from tests.services.audit.kit.what_if import rows, what_if
+from tests.services.sla.kit.checkpoints import record, send
 from tests.services.sla.kit.other_terms import promise, run_november, run_year, subscribed, tiers, uptime
 from tests.services.sla.kit.story import corrected, granted, instant, started
 
@@ -61,20 +52,6 @@ def answered(ticket="desk/7", at="2026-11-02 12:30"):
 
 def counted(since, until, total, failed, target="app"):
     return events.RequestsCounted(target, instant(since), instant(until), total, failed)
-
-
-def page_of(found, language="en", is_signed_in=True):
-    """The text of the explanation in the portal, or behind a link."""
-    request = MagicMock(
-        locale=read_locale(language, "credits"), zone=found.zone, now=0, is_signed_in=is_signed_in
-    )
-    request.name_credit = partial(PageContext.name_credit, request)
-    task = SimpleNamespace(found=ExplainedCredit(found, [], ()), step=1, is_done=True, problem=None)
-    request.request.app.state.explanations.explain.return_value = task
-    booked = {"credit": found.credit.credit, "event": json.loads(encode(found.credit))}
-    booked |= {"entries": [], "granted": "1.00"}
-    values = add_explanation(request, GET_CREDIT.read(booked)) | {"person": None}
-    return Markup(render_page("credits/explanation.html", request, values).replace("<", " <")).striptags()  # noqa: S704
 
 
 def late_november(terms):

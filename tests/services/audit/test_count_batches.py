@@ -18,14 +18,13 @@ from services.sla.checkpoints.credit_revisions import replay_records
 from services.sla.checkpoints.writer import update_checkpoints
 from services.sla.projections.engine.history import History
 from services.sla.projections.engine.sla_projection import SlaProjection
-from tests.services.audit.evidence.test_evidence import Entries
-from tests.services.audit.evidence.test_evidence_check import evidence, read
+from tests.services.audit.kit.evidence import Entries
 from tests.services.audit.kit.example_journal import credits
-from tests.services.audit.test_import_batches import late_imports, records_of
-from tests.services.sla.checkpoints.test_checkpoints import record
+from tests.services.audit.kit.late_imports import late_imports, records_of
+from tests.services.audit.kit.signed_files import evidence, read
+from tests.services.sla.kit.checkpoints import record
+from tests.services.sla.kit.held_batches import COUNTS, FIRST, closed_november, wait
 from tests.services.sla.kit.story import changed, observed, started
-from tests.services.sla.projections.engine.test_held_corrections import wait
-from tests.services.sla.projections.engine.test_held_counts import COUNTS, FIRST, closed_november
 
 CREDIT = "S-1/uptime/2026-11"
 BATCH = batch_counts([*COUNTS, replace(FIRST, target="secret")])

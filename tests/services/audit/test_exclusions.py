@@ -1,20 +1,16 @@
 """Exclusions in explanations, evidence, checkpoints and archives. The outage earns three daily rates."""
 
 import json
-from io import StringIO
 
 import msgspec
 import pytest
 from msgspec.structs import replace
-from rich.console import Console
 
 from cli.audit.checks.published_changes import read_changes
-from cli.audit.explanation_page import print_explanation
 from garant.events import RequestsCounted
 from garant.events.codec import encode, encode_state
 from garant.time import HOUR
 from services.sla.audit.explain.credit_proof import explain_from_checkpoints
-from services.sla.audit.explain.explanation import explain_credit
 from services.sla.audit.explain.present_explanation import explain_present
 from services.sla.audit.explain.ungranted_credit import describe_ungranted
 from services.sla.checkpoints import store
@@ -22,42 +18,27 @@ from services.sla.checkpoints.credit_revisions import replay_records
 from services.sla.checkpoints.writer import update_checkpoints
 from services.sla.projections.measures.availability import SubscriptionView
 from services.sla.runtime.sla_snapshots import Snapshot, decode_snapshot
-from tests.cli.archive.test_archive import other as other
-from tests.cli.audit.test_what_if import EXACT, amounts, what_if
-from tests.services.audit.evidence.test_evidence import Entries, events_in, file_of
-from tests.services.audit.evidence.test_evidence_check import check, evidence
+from tests.cli.kit.archives import other as other
+from tests.services.audit.kit.evidence import Entries, events_in, file_of
 from tests.services.audit.kit.example_journal import credits
+from tests.services.audit.kit.excluded_outage import (
+    CREDIT,
+    OUTAGE,
+    UPTIME,
+    after_close,
+    explained,
+    records_of,
+)
 from tests.services.audit.kit.exclusions import CAUSE, excluded, withdrawn
-from tests.services.sla.checkpoints.test_checkpoints import garant, record, wrong_checkpoints
-from tests.services.sla.kit.story import close_month, instant, november, observed, started
-from tests.services.sla.late_facts.test_late_facts import BY_REQUESTS, begun, finish
+from tests.services.audit.kit.signed_files import check, evidence
+from tests.services.audit.kit.what_if import EXACT, amounts, what_if
+from tests.services.sla.kit.checkpoints import garant, record, wrong_checkpoints
+from tests.services.sla.kit.late_facts import BY_REQUESTS, begun, finish
+from tests.services.sla.kit.story import close_month, instant, november, started
 
-OUTAGE = "2026-11-10 00:00", "2026-11-12 02:00"
 HEAD, TAIL = ("2026-11-09 00:00", "2026-11-10 20:00"), ("2026-11-11 06:00", "2026-11-13 00:00")
-CREDIT, UPTIME = "S-1/outage/2026-11-09T23:00:00.000Z", "S-1/uptime/2026-11"
 WHOLE = "down: 50 h, Tue 10 Nov 2026 00:00:00 CET to Thu 12 Nov 2026 02:00:00 CET"
 WITHDRAWN = withdrawn("2026-12-05 00:00")
-
-
-def after_close(*events):
-    story = november(OUTAGE)
-    story.record(started("secret-2", "A-2"))
-    close_month(story)
-    for event in events:
-        story.at(story.now + HOUR).record(event)
-    story.at("2026-12-09 00:00").record(observed(story.now))
-    return story
-
-
-def records_of(story):
-    return list(Entries(story.entries).read_partition(0))
-
-
-def explained(story, credit=CREDIT):
-    revisions, page = credits(records_of(story))[credit], StringIO()
-    found = explain_credit(revisions, replay_records(records_of(story), revisions))
-    print_explanation(Console(file=page, width=200), found, [])
-    return found, " ".join(page.getvalue().split())
 
 
 @pytest.mark.parametrize(

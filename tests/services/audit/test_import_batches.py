@@ -11,15 +11,13 @@ from services.sla.audit.explain.explanation import explain_credit
 from services.sla.checkpoints import store
 from services.sla.checkpoints.credit_revisions import replay_records
 from services.sla.checkpoints.writer import update_checkpoints
-from services.sla.late_facts.facts import Facts
-from services.sla.late_facts.finder import find_late_facts
 from services.sla.projections.engine.history import History
 from services.sla.projections.engine.sla_projection import SlaProjection
-from tests.services.audit.evidence.test_evidence import Entries, facts_in
+from tests.services.audit.kit.evidence import Entries, facts_in
 from tests.services.audit.kit.example_journal import credits
-from tests.services.sla.checkpoints.test_checkpoints import record
-from tests.services.sla.kit.story import changed, corrected, in_batch, observed, started
-from tests.services.sla.projections.engine.test_held_corrections import (
+from tests.services.audit.kit.late_imports import late_imports, records_of
+from tests.services.sla.kit.checkpoints import record
+from tests.services.sla.kit.held_batches import (
     DOWN_A,
     DOWN_B,
     UP_A,
@@ -27,6 +25,7 @@ from tests.services.sla.projections.engine.test_held_corrections import (
     customer,
     wait,
 )
+from tests.services.sla.kit.story import changed, corrected, in_batch, observed, started
 
 OUTAGE = "S-1/outage/2026-11-09T23:00:00.000Z"
 BATCH = in_batch(UP_A, UP_B, DOWN_A, DOWN_B, replace(DOWN_B, target="secret"))
@@ -42,10 +41,6 @@ def imported(corrections):
         story.at(story.now + minutes * MINUTE).record(changed("2026-12-20", "S-2", "A-2", price="1.00"))
     wait(story)
     return story
-
-
-def records_of(story):
-    return list(Entries(story.entries).read_partition(0))
 
 
 @pytest.mark.parametrize("published", [BATCH, BATCH[:-1]], ids=["whole", "interrupted"])
@@ -91,14 +86,6 @@ def test_the_totals_of_a_file_say_which_corrections_are_still_held():
         totals.apply(one.offset, one.value, None)
     assert "Imported" not in totals.describe()
     assert totals.describe().partition("Not counted")[2].count(" to ") == 3
-
-
-def late_imports(story):
-    facts = Facts()
-    for one in records_of(story):
-        facts.add_record(one)
-    found = find_late_facts(facts, story.projection.history, "A-1")
-    return [(one.kind, one.credit_before, one.credit_after) for one in found if one.kind != "start"]
 
 
 def test_a_batch_is_one_late_fact_however_long_it_took_and_none_while_it_is_held():

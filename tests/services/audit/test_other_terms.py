@@ -2,27 +2,25 @@
 
 from __future__ import annotations
 
-import io
 from decimal import Decimal
 from fractions import Fraction
 from types import SimpleNamespace
 
 import pytest
 from msgspec.structs import replace
-from rich.console import Console
 
-from cli.audit.explanation_page import print_explanation
 from cli.outages.credit_report import credits_as_json, print_credits
 from garant import terms as t
-from garant.events.codec import decode_entry_with_event, encode
-from garant.time import HOUR, MINUTE, format_instant
+from garant.events.codec import encode
+from garant.time import HOUR, MINUTE
 from services.sla.audit.credit_holds import mark_held
 from services.sla.audit.credit_preview import preview_partition
 from services.sla.audit.explain.explanation import OVER_LIMIT
 from services.sla.audit.terms_comparison import Figures, sum_up_partition
-from tests.cli.audit.test_what_if import JournalInMemory, amounts, month_with_outage, what_if
-from tests.services.audit.figures.test_built_in_terms import moved_in
-from tests.services.audit.kit.example_journal import explanation
+from tests.services.audit.kit.example_journal import JournalInMemory
+from tests.services.audit.kit.explanations import OUTAGE, QUARTER, explain
+from tests.services.audit.kit.months import moved_in
+from tests.services.audit.kit.what_if import amounts, month_with_outage, what_if
 from tests.services.sla.kit.other_terms import (
     promise,
     run_november,
@@ -34,17 +32,7 @@ from tests.services.sla.kit.other_terms import (
 )
 from tests.services.sla.kit.story import announced, cancelled, changed, corrected, instant, totals
 
-OUTAGE = "2026-11-10 06:00", "2026-11-10 12:00"
-MONTH, QUARTER = "S-1/uptime/2026-11", "S-1/uptime/2026-Q4"
 BY_QUARTER = uptime(period="quarter", credit=tiers(("99.9", "10")))
-
-
-def explain(story, credit=MONTH):
-    entries = map(decode_entry_with_event, story.entries)
-    found = explanation([(format_instant(one.recorded_at), one.event) for one in entries], credit)
-    print_explanation(Console(file=(out := io.StringIO()), width=300), found, [])
-    assert found.replay_agrees
-    return found, " ".join(out.getvalue().split())
 
 
 @pytest.mark.parametrize(

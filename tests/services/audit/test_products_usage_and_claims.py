@@ -1,7 +1,6 @@
 """The worst target, usage fees and the deadlines of claims in late facts, explanations and evidence."""
 
 import json
-from decimal import Decimal
 from fractions import Fraction
 
 import pytest
@@ -9,10 +8,8 @@ from msgspec.structs import replace
 
 from cli.audit.replay import journal_entries
 from garant.choices import LANGUAGES
-from garant.events import UsageCharged, terms_event
 from garant.events.codec import encode
-from garant.money import parse_amount
-from garant.terms import BUILT_IN, Cap, Claim, CreditTerms, Exact, Plan, Tier, Tiers
+from garant.terms import BUILT_IN, Claim, CreditTerms, Exact, Plan
 from garant.time import HOUR
 from services.sla.audit.credit_preview import preview_partition
 from services.sla.audit.explain.credit_proof import explain_from_checkpoints
@@ -21,51 +18,30 @@ from services.sla.checkpoints import store
 from services.sla.checkpoints.credit_revisions import replay_records
 from services.sla.checkpoints.writer import update_checkpoints
 from shared.figures.late_wording import is_harmless, word_late_fact
-from tests.cli.archive.test_archive import other as other
-from tests.cli.audit.test_what_if import EXACT, amounts, what_if
+from tests.cli.kit.archives import other as other
 from tests.kit.effort import tries
-from tests.services.audit.evidence.test_evidence import Entries, events_in, file_of
-from tests.services.audit.evidence.test_evidence_check import check, evidence
+from tests.services.audit.kit.evidence import Entries, events_in, file_of
 from tests.services.audit.kit.example_journal import credits
-from tests.services.audit.test_exclusions import UPTIME, explained, records_of
-from tests.services.sla.checkpoints.test_checkpoints import garant, record, wrong_checkpoints
+from tests.services.audit.kit.excluded_outage import UPTIME, explained, records_of
+from tests.services.audit.kit.explanations import (
+    API,
+    APP,
+    FROM_OUTAGE,
+    LATER_OUTAGE,
+    capped_story,
+    two_products,
+    usage,
+)
+from tests.services.audit.kit.signed_files import check, evidence
+from tests.services.audit.kit.what_if import EXACT, amounts, what_if
+from tests.services.sla.kit.checkpoints import garant, record, wrong_checkpoints
+from tests.services.sla.kit.late_facts import effects, late
 from tests.services.sla.kit.story import (
-    Story,
     changed,
     corrected,
-    instant,
-    observed,
     published,
-    started,
-    state,
 )
-from tests.services.sla.late_facts.test_late_facts import effects, late
 from tests.system.oracle.random_v5_histories import v5_history
-
-API, APP = ("2026-11-10 08:00", "2026-11-10 20:00"), ("2026-11-20 08:00", "2026-11-20 14:00")
-TENTH = Tiers((Tier(Decimal("99.5"), percent_of_fee=Decimal(10)),))
-FROM_OUTAGE = Claim(30, runs_from="outage")
-LATER_OUTAGE = corrected("2026-11-25 08:00", "2026-11-25 09:00", "down", target="api")
-
-
-def usage(amount, at="2026-12-02 00:00", subscription="S-1", account="A-1"):
-    return UsageCharged(account, subscription, "2026-11", parse_amount(amount), instant(at))
-
-
-def two_products(*events, credit=TENTH, price="0.00", plans=None, until="2026-12-02 00:00", **rules):
-    """In November, "api" is down for 12 hours and "app" for 6. The `events` follow an hour apart."""
-    uptime = replace(BUILT_IN.uptime, targets="worst", credit=credit)
-    terms = replace(BUILT_IN, uptime=uptime, outage=None, credits=CreditTerms(**rules), plans=plans or {})
-    story, start = Story().at("2026-11-01 00:00"), started(targets=("app", "api"), price=price)
-    story.record(terms_event("t", start.starts_on, False, terms), start, started("secret-2", "A-2"))
-    story.record(state(story.now, "up"), state(story.now, "up", "api"))
-    for target, (down, up) in ("api", API), ("app", APP):
-        story.at(up).record(state(down, "down", target), state(up, "up", target))
-    story.at(min(until, "2026-12-01 00:00")).record(observed(story.now), observed(story.now, "api"))
-    story.pass_time(until)
-    for event in events:
-        story.at(story.now + HOUR).record(event)
-    return story
 
 
 def in_words(fact):
@@ -177,12 +153,6 @@ def test_other_terms_and_previews_count_usage_and_the_worst_target(tmp_path):
     assert ("2026-11", "50.00", "75.00") in amounts(what_if(tmp_path, story, EXACT, "--json"))
     (change,) = preview_partition(story.projection, [corrected(*API, "up", target="api")], story.now).changes
     assert (change.before, change.after, change.uptime_percent) == (5000, 2500, "99.166")
-
-
-def capped_story():
-    caps = (Cap("period", percent_of_fee=Decimal(1)),)
-    events = usage("6000"), usage("3000"), LATER_OUTAGE
-    return two_products(*events, credit=Exact(), price="3650.00", claim=FROM_OUTAGE, caps=caps)
 
 
 def test_checkpoints_and_a_restored_archive_keep_usage(topics, other, billing, monkeypatch, tmp_path):

@@ -14,24 +14,7 @@ from garant.money import Amount
 from services.billing.credits.holds.store import store_closed_months
 from services.billing.settings import BillingSettings
 from shared.settings import SettingsInvalid
-from tests.services.billing.kit.basics import ADDRESS, ON_BOTH, Billing, credit, month_closed
-
-STARTED = {
-    "account": "A-1",
-    "subscription": "S-1",
-    "deployment": "cloud",
-    "targets": ["T-1"],
-    "price": "1200.00",
-    "currency": "CHF",
-    "term": "year",
-    "starts_on": "2025-01-01",
-    "language": "fr",
-}
-
-
-def start(http: TestClient, subscription: str = "S-1", **fields: Any) -> None:
-    response = http.post("/subscriptions", json={**STARTED, "subscription": subscription, **fields})
-    assert response.status_code == 201, response.text
+from tests.services.billing.kit.basics import ADDRESS, ON_BOTH, STARTED, Billing, credit, month_closed, start
 
 
 def issue(http: TestClient, **request: Any) -> Any:

@@ -3,13 +3,8 @@
 from __future__ import annotations
 
 from garant.time import HOUR, MINUTE, Instant
-from services.billing import metrics
 from services.billing.gauges import update_ledger_gauges, update_outbox_gauges
-from tests.services.billing.kit.basics import ON_BOTH, Billing, credit
-
-
-def gauge(name: str, **labels: str) -> float | None:
-    return metrics.REGISTRY.get_sample_value(f"garant_billing_{name}", labels)
+from tests.services.billing.kit.basics import ON_BOTH, Billing, credit, gauge
 
 
 @ON_BOTH

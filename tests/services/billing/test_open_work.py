@@ -28,10 +28,9 @@ from services.billing.transfers.jobs import plan_transfers
 from shared.database import write_transaction
 from tests.kit.databases import recorded_statements
 from tests.kit.effort import tries
-from tests.services.billing.kit.basics import ON_BOTH, RULES, credit
+from tests.services.billing.kit.basics import ON_BOTH, RULES, credit, gauge
 from tests.services.billing.kit.random_steps import IDS, hold, random_steps
 from tests.services.billing.kit.seller import close_month, move_to, rules_with_seller
-from tests.services.billing.test_gauges import gauge
 
 pytestmark = ON_BOTH
 

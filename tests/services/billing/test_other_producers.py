@@ -23,15 +23,14 @@ from shared.database.outbox_check import compare_with_log
 from shared.kafka.blocking_reader import Record, read_topic
 from shared.settings import KafkaSettings
 from shared.topics import CREDITS, SUBSCRIPTION_EVENTS
-from tests.cli.archive.test_align_database import publish as publish_outbox
+from tests.cli.kit.archives import publish as publish_outbox
 from tests.kit import librdkafka
 from tests.kit.databases import recorded_statements
 from tests.kit.librdkafka import Raw
 from tests.kit.source_files import ROOT
 from tests.kit.waiting import WITHIN_S
 from tests.services.billing.kit.basics import CREDIT, Billing, credit, started
-from tests.services.billing.kit.service import run_service, wait_for
-from tests.services.billing.test_service import publish
+from tests.services.billing.kit.service import publish, run_service, wait_for
 
 
 def price(cents: int) -> SubscriptionChanged:

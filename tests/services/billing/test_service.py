@@ -8,7 +8,7 @@ import os
 import signal
 import subprocess
 import sys
-from collections.abc import AsyncIterator, Iterable
+from collections.abc import AsyncIterator
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
@@ -41,9 +41,8 @@ from shared.database.outbox_check import DatabaseOutOfSync
 from shared.kafka.blocking_reader import Record, read_topic
 from shared.kafka.cloudevents import DEAD_LETTER_REASON
 from shared.settings import KafkaSettings
-from shared.topics import BILLING_CREDITS, CREDITS, DEAD_LETTERS, MONTHS, QUOTA, SUBSCRIPTION_EVENTS, Topic
+from shared.topics import BILLING_CREDITS, CREDITS, DEAD_LETTERS, MONTHS, QUOTA, SUBSCRIPTION_EVENTS
 from tests.kit.databases import SetClock, empty_url
-from tests.kit.ordered_producer import ordered_producer
 from tests.kit.waiting import WITHIN_S
 from tests.services.billing.kit.basics import (
     ADDRESS,
@@ -55,19 +54,14 @@ from tests.services.billing.kit.basics import (
     started,
 )
 from tests.services.billing.kit.restores import Restorable
-from tests.services.billing.kit.service import Service, make_settings, run_service, wait_for
-
-SUBSCRIPTION = {
-    "account": "A-1",
-    "subscription": "S-1",
-    "deployment": "cloud",
-    "targets": ["T-1"],
-    "price": "1200.00",
-    "term": "year",
-    "starts_on": "2025-01-01",
-    "language": "fr",
-}
-
+from tests.services.billing.kit.service import (
+    SUBSCRIPTION,
+    Service,
+    make_settings,
+    publish,
+    run_service,
+    wait_for,
+)
 
 NEW_YEAR = f"{datetime.now(UTC).year}-01-01"
 
@@ -89,16 +83,6 @@ async def wait_until_consumed(kafka: KafkaSettings) -> None:
         return await asyncio.to_thread(read_lag, kafka) == 0
 
     await wait_for(is_consumed)
-
-
-def publish(kafka: KafkaSettings, topic: Topic, values: Iterable[object]) -> None:
-    """Publishes events, or bytes as they are, with the key of one account."""
-    producer = ordered_producer(kafka.bootstrap)
-    for value in values:
-        data = value if isinstance(value, bytes) else encode(value)
-        producer.send(kafka.topic(topic), key=b"A-1", value=data)
-    producer.flush(20)
-    producer.close()
 
 
 def read_lag(kafka: KafkaSettings) -> int:

@@ -12,7 +12,7 @@ from garant.client.billing.subscriptions import GET_REGION
 from services.console.pages.form_merge import FormFields, merge_fields
 from services.console.staff.request import RequestContext
 from tests.services.console.kit.console import open_form, submitted_fields
-from tests.services.console.staff.test_picker import console  # noqa: F401
+from tests.services.console.kit.picker import console  # noqa: F401
 
 
 @pytest.mark.parametrize(

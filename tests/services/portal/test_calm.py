@@ -10,7 +10,6 @@ from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
-from markupsafe import Markup
 from msgspec.structs import replace
 
 from garant.choices import LANGUAGES
@@ -28,10 +27,11 @@ from services.sla.figures.account_month import read_account_month
 from shared.figures.late_wording import is_harmless
 from tests.kit.waiting import eventually
 from tests.services.audit.kit.replicas import replica_of
-from tests.services.billing.invoices.test_invoice_documents import text_of
 from tests.services.billing.kit.basics import DEFAULT_RULES
+from tests.services.billing.kit.invoice_documents import text_of
 from tests.services.console.kit.console import new_console, sign_in
 from tests.services.portal.kit import portal_services
+from tests.services.portal.kit.pages import in_view, words
 from tests.services.portal.kit.portal import new_portal
 from tests.services.sla.kit.other_terms import promise, publish, subscribed
 from tests.services.sla.kit.story import Story, corrected, granted, in_batch, observed, started, state
@@ -68,15 +68,6 @@ def services(tmp_path_factory):
 @pytest.fixture
 def portal(services):
     return new_portal("A-1", clock=services.clock)
-
-
-def words(html):
-    return Markup(html.replace("<", " <")).striptags()  # noqa: S704
-
-
-def in_view(html):
-    """The words that a customer reads without a click."""
-    return words(re.sub(r"(?s)</summary>.*?</details>", "", html))
 
 
 def test_only_what_cost_the_customer_something_is_shown_in_full(portal):

@@ -4,10 +4,10 @@ import pytest
 
 from garant.time import HOUR
 from tests.services.audit.kit.exclusions import CAUSE, excluded
-from tests.services.billing.invoices.test_invoice_documents import text_of
+from tests.services.billing.kit.invoice_documents import text_of
 from tests.services.portal.kit import portal_services
+from tests.services.portal.kit.pages import words
 from tests.services.portal.kit.portal import new_portal
-from tests.services.portal.test_calm import words
 from tests.services.sla.kit.other_terms import publish
 from tests.services.sla.kit.story import Story, observed, started, state, terms_with
 

@@ -9,14 +9,15 @@ import pytest
 
 from garant import events
 from garant.client import SUPPORT
-from tests.services.console.conftest import find_accessibility_problems
+from tests.services.console.kit.running import find_accessibility_problems
+from tests.services.portal.kit.pages import browsing
 from tests.services.portal.kit.portal import new_portal, sign_in
 from tests.services.portal.kit.portal_services import SUBJECT, portal_services
-from tests.services.portal.test_pages import browsing
 from tests.services.sla.kit.story import Story, cancelled, instant, started
 from tests.services.sla.kit.support_story import logged, opened, recounted
 from tests.services.support.kit.basics import ANNA, support_database
-from tests.services.support.notifications import test_notifications as notified
+from tests.services.support.kit.notifications import ANNA as NOTIFIED
+from tests.services.support.kit.notifications import Support, at
 
 FIRST_YEAR, SECOND_YEAR = "/hours/2025-11-15/S-1", "/hours/2026-11-15/S-1"
 DONE = "Restored <i>the export</i> & checked it"
@@ -129,9 +130,12 @@ def test_only_a_year_of_an_own_subscription_has_a_list(portal, path, status):
 def write_warning(folder, **settings):
     """The French warning about the first year of S-1, which is written shortly before that year ends."""
     now = "2026-11-12T15:00:00.000Z"
-    with support_database("sqlite", folder) as engine, patch.object(notified, "NOW", now):
-        support = notified.Support(engine, notified.ANNA, **settings)
-        warned = events.QuotaWarned("A-1", "S-1", date(2025, 11, 15), 50, 307, 600, notified.at(1))
+    with (
+        support_database("sqlite", folder) as engine,
+        patch("tests.services.support.kit.notifications.NOW", now),
+    ):
+        support = Support(engine, NOTIFIED, **settings)
+        warned = events.QuotaWarned("A-1", "S-1", date(2025, 11, 15), 50, 307, 600, at(1))
         support.consume(warned, recorded_at=now)
         support.write()
         (email,) = support.emails().values()

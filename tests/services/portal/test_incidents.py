@@ -19,7 +19,8 @@ from shared.web.api import new_api
 from tests.cli.kit.commands import serve_api
 from tests.kit.waiting import eventually
 from tests.services.audit.kit.replicas import replica_of
-from tests.services.console.conftest import find_accessibility_problems
+from tests.services.console.kit.running import find_accessibility_problems
+from tests.services.portal.kit.pages import browsing
 from tests.services.portal.kit.portal import new_portal, sign_in
 from tests.services.portal.kit.portal_services import (
     NOW,
@@ -28,7 +29,6 @@ from tests.services.portal.kit.portal_services import (
     portal_services,
     publish_story,
 )
-from tests.services.portal.test_pages import browsing
 from tests.services.sla.kit.story import (
     Story,
     announced,
@@ -38,8 +38,8 @@ from tests.services.sla.kit.story import (
     started,
     state,
 )
-from tests.services.status.registry.targets.test_targets import ask
-from tests.services.status.test_service import start  # noqa: F401
+from tests.services.status.kit.service import start  # noqa: F401
+from tests.services.status.kit.targets import ask
 from tests.services.support.kit.basics import ANNA
 
 pytestmark = pytest.mark.usefixtures("kafka")  # Kafka cannot start after the browser

@@ -4,7 +4,7 @@ import pytest
 
 from tests.services.billing.kit.basics import credit
 from tests.services.billing.kit.goodwill import give_goodwill, take_goodwill_back
-from tests.services.portal.test_pages import read, services, unexplained  # noqa: F401
+from tests.services.portal.kit.pages import read, services, unexplained  # noqa: F401
 
 
 @pytest.mark.usefixtures("unexplained")

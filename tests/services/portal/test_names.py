@@ -10,7 +10,7 @@ from garant.client.support.profile import UPDATE_PROFILE
 from services.billing.tables import BRANDS
 from services.support.email.writing.brand_email import read_brand
 from shared.profile.subscription_names import name_subscriptions
-from tests.services.billing.invoices.test_invoice_documents import text_of
+from tests.services.billing.kit.invoice_documents import text_of
 from tests.services.portal.kit.portal import new_portal
 from tests.services.portal.kit.portal_services import CLAIMABLE, portal_services
 

@@ -24,20 +24,19 @@ from tests.kit.waiting import eventually
 from tests.services.audit.kit.replicas import replica_of
 from tests.services.audit.kit.reported_story import strict_november
 from tests.services.billing.kit.basics import DEFAULT_LIMITS, RULES, credit
-from tests.services.console.conftest import find_accessibility_problems
 from tests.services.console.kit.console import form_token, new_console, sign_in
-from tests.services.console.screens.test_invoices import others_away
-from tests.services.portal.kit.portal import new_portal, portal_app
+from tests.services.console.kit.running import find_accessibility_problems
+from tests.services.console.kit.some_services import others_away
+from tests.services.portal.kit.pages import browsing, in_view, read, services, unexplained
+from tests.services.portal.kit.portal import new_portal
 from tests.services.portal.kit.portal_services import (
     CLAIMABLE,
     EXPIRED,
     FOREIGN,
     NOW,
     SUBJECT,
-    portal_services,
     publish_story,
 )
-from tests.services.portal.test_calm import in_view
 from tests.services.sla.kit import other_terms
 from tests.services.sla.kit.other_terms import publish
 from tests.services.sla.kit.story import (
@@ -52,44 +51,12 @@ from tests.services.sla.kit.story import (
 )
 from tests.services.sla.kit.support_story import answered, opened, severity
 
+__all__ = ["read", "services", "unexplained"]
+
 pytestmark = pytest.mark.usefixtures("kafka")  # Kafka cannot start after the browser
 
 LISTS = ("/tickets", "/credits", "/invoices", "/statements")
 PAGES = ("/", "/months/2026-11", *LISTS, "/tickets/T-000001")
-
-
-@pytest.fixture(scope="module")
-def services(tmp_path_factory):
-    with portal_services(tmp_path_factory.mktemp("portal")) as running:
-        yield running
-
-
-@pytest.fixture
-def read(services):
-    """`read(path, account)`: the words of a page."""
-    portals = {}
-
-    def read_page(path, account="A-1", status=200):
-        if account not in portals:
-            portals[account] = new_portal(account, clock=services.clock)
-        answer = portals[account].get(path)
-        assert answer.status_code == status
-        return " ".join(re.sub(r"<[^>]*>", " ", answer.text.partition("<main")[2]).split())
-
-    return read_page
-
-
-@contextmanager
-def browsing(browser, services):
-    """The browser of Anna of A-1. It fails where a script does, or the policy forbids something."""
-    with serve_api(portal_app("A-1", clock=services.clock), "portal"):
-        context, complaints = browser.new_context(base_url=os.environ["GARANT_PORTAL_URL"]), []
-        page = context.new_page()
-        page.on("pageerror", lambda error: complaints.append(str(error)))
-        page.on("console", lambda one: "Policy" in one.text and complaints.append(one.text))
-        yield page
-        context.close()
-    assert [one for one in complaints if "Transition was" not in one] == []
 
 
 def test_this_month_is_breached_only_where_it_can_no_longer_be_met(read):
@@ -403,14 +370,6 @@ def test_a_credit_is_explained_claimed_once_and_proved_by_the_evidence(browser, 
 
     assert re.search(rf"{CLAIMABLE}.*30\.00", garant("replay", str(tmp_path / "evidence.jsonl"), "--credits"))
     assert [one.author for one in services.billing.read(list_claims, "S-1")] == ["contact/eva"]
-
-
-@pytest.fixture
-def unexplained(monkeypatch):
-    """The explanations of this test never come."""
-    monkeypatch.setattr(
-        "services.console.background.credit_explanations.explain_progressively", lambda *_: ()
-    )
 
 
 @pytest.mark.usefixtures("unexplained")

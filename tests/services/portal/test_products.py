@@ -16,13 +16,13 @@ from services.billing.subscriptions.products import store_products
 from services.billing.tables import terms_records
 from shared.database import write_transaction
 from shared.terms.store import TermsRecord, store_records
-from tests.services.billing.invoices.test_invoice_documents import text_of
+from tests.services.billing.kit.invoice_documents import text_of
 from tests.services.billing.kit.statement_services import closed_port
-from tests.services.console.conftest import find_accessibility_problems
 from tests.services.console.kit.console import form_token, new_console, sign_in
+from tests.services.console.kit.running import find_accessibility_problems
+from tests.services.portal.kit.pages import browsing
 from tests.services.portal.kit.portal import new_portal
 from tests.services.portal.kit.portal_services import NOW, portal_services
-from tests.services.portal.test_pages import browsing
 from tests.services.sla.kit.other_terms import promise, publish
 from tests.services.sla.kit.story import Story, instant, observed, started, state
 

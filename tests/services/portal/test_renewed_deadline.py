@@ -8,10 +8,10 @@ from garant.events.codec import encode
 from garant.terms import Claim, CreditTerms
 from services.billing.credits.ledger import ReceivedCredit, book_credits
 from tests.services.audit.kit.exclusions import excluded, withdrawn
-from tests.services.console.screens.credits.test_explained_exclusions import explained_page
+from tests.services.console.kit.credits import explained_page
 from tests.services.portal.kit import portal_services
+from tests.services.portal.kit.pages import words
 from tests.services.portal.kit.portal import new_portal
-from tests.services.portal.test_calm import words
 from tests.services.sla.kit.other_terms import promise, run_november
 from tests.services.sla.kit.story import granted
 

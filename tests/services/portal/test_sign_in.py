@@ -16,8 +16,8 @@ from services.support.tables import outgoing_emails
 from services.support.tickets.restore_database import pause_sign_in
 from shared.database import read_transaction, wall_clock, write_transaction
 from tests.cli.kit.commands import serve_api as serve_app
-from tests.services.console.conftest import find_accessibility_problems
 from tests.services.console.kit.console import form_token
+from tests.services.console.kit.running import find_accessibility_problems
 from tests.services.portal.kit.portal import new_portal, portal_app, read_link, sign_in
 from tests.services.support.kit.basics import (
     ANNA,
@@ -27,7 +27,7 @@ from tests.services.support.kit.basics import (
     support_database,
     support_settings,
 )
-from tests.services.support.people.test_sign_in import do
+from tests.services.support.kit.tickets import do
 
 PUBLIC = "https://my.acme.example"
 

@@ -13,7 +13,7 @@ from services.probe.checks.icmp import PingNotPermitted
 from services.probe.checks.name_servers import query
 from services.probe.configuration.agents_file import Configuration
 from services.probe.diagnose import diagnose
-from tests.services.probe.test_prometheus import HIDDEN, configuration, serving
+from tests.services.probe.kit.prometheus_answers import HIDDEN, configuration, serving
 
 
 def probing(*hosts, kind="icmp"):

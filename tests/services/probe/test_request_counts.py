@@ -13,11 +13,10 @@ from services.probe.prometheus import request_feed
 from services.probe.prometheus.request_counts import read_counts
 from services.probe.prometheus.request_feed import RequestFeed
 from shared.user_input.yaml_text import ConfigurationInvalid
-from tests.services.probe.test_prometheus import NOW, configuration, serving
+from tests.services.probe.kit.prometheus_answers import NOW, QUERIES, configuration, serving
 
 STEP = 300_000
 ENDS = range(NOW, NOW + 1, STEP)
-QUERIES = {"total": "increase(served[5m])", "failed": 'increase(served{code=~"5[0-9]+"}[300s]) # not [1m]'}
 
 
 @pytest.mark.parametrize(

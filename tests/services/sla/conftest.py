@@ -2,15 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
 from shared.settings import KafkaSettings
-from tests.services.sla.kit.service import SlaProcess
-
-StartSla = Callable[..., SlaProcess]
+from tests.services.sla.kit.service import SlaProcess, StartSla
 
 
 @pytest.fixture

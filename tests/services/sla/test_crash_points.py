@@ -14,21 +14,18 @@ from datetime import date
 from msgspec.structs import replace
 
 from garant.events import Check, Event, ProbeResult, TargetDeclared
-from garant.events.codec import decode_probe_event, encode, encode_entry
+from garant.events.codec import encode, encode_entry
 from garant.time import MINUTE, Instant
-from services.sla.projections.states.target_state import TargetState
-from services.sla.projections.states.uptime_projection import apply_probe_event
 from services.sla.runtime.journal_writer import now_ms
 from services.sla.runtime.state_store import read_manifest
-from shared.kafka.blocking_reader import read_topic
 from shared.kafka.ordered_producer import OutgoingRecord, append_records
 from shared.kafka.publish import publish_events, service_broker
 from shared.settings import KafkaSettings
-from shared.topics import JOURNAL, PROBE_RESULTS, SLA_STATE, UPTIME_CHANGES
+from shared.topics import JOURNAL, SLA_STATE, UPTIME_CHANGES
 from tests.kit.failpoints import POINTS
 from tests.kit.waiting import WITHIN_S, until
-from tests.services.sla.conftest import StartSla
-from tests.services.sla.kit.service import OCTOBER, published, replayed, subscription, values
+from tests.services.sla.kit.probe_story import expected_changes
+from tests.services.sla.kit.service import OCTOBER, StartSla, published, replayed, subscription, values
 
 CRASHES = [
     *(name for name in POINTS if name.startswith("sla.uptime.")),
@@ -48,18 +45,6 @@ def flapping() -> Iterator[Event]:
         down = number // 3 % 2 == 1
         for target in TARGETS:
             yield ProbeResult(target, "tcp:443", "zurich", slot, "down" if down else "up", None, None)
-
-
-def expected_changes(settings: KafkaSettings) -> set[bytes]:
-    """The events that the probe results on the topic lead to."""
-    changes: set[bytes] = set()
-    partitions: dict[int, dict[str, TargetState]] = {}
-    for record in read_topic(settings, PROBE_RESULTS):
-        event = decode_probe_event(record.value or b"")
-        states = partitions.setdefault(record.partition, {})
-        events = apply_probe_event(states, event, record.timestamp_ms)
-        changes |= {encode(event) for event in events}
-    return changes
 
 
 async def test_killed_at_each_point_it_loses_nothing(topics: KafkaSettings, start_sla: StartSla) -> None:

@@ -15,9 +15,15 @@ from shared.kafka.publish import service_broker
 from shared.settings import KafkaSettings
 from shared.topics import JOURNAL, REJECTED, TERMS_EVENTS
 from tests.kit.waiting import WITHIN_S, until
-from tests.services.sla.conftest import StartSla
-from tests.services.sla.kit.service import published, replayed, sla_service, subscription, values
-from tests.services.sla.test_service import produce
+from tests.services.sla.kit.service import (
+    StartSla,
+    produce,
+    published,
+    replayed,
+    sla_service,
+    subscription,
+    values,
+)
 
 
 def entries(settings: KafkaSettings, partition: int) -> list[tuple[str, bool]]:

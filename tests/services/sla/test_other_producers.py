@@ -8,18 +8,14 @@ from datetime import date
 import pytest
 from msgspec.structs import replace
 
-from garant.events import FirstResponseSent, TermsPublished, TicketOpened
+from garant.events import TermsPublished
 from garant.events.codec import encode
 from garant.terms import BUILT_IN
-from garant.time import Instant
-from services.sla.runtime.journal_entries import RULES, encode_record, read_entry
-from services.sla.runtime.journal_writer import now_ms
-from shared.kafka.blocking_reader import read_ranges, read_topic
-from shared.kafka.ordered_producer import append_records, partition_of
-from shared.kafka.publish import publish_events, service_broker
+from shared.kafka.blocking_reader import read_topic
+from shared.kafka.ordered_producer import partition_of
+from shared.kafka.publish import publish_events
 from shared.topics import (
     DEAD_LETTERS,
-    DEADLINES,
     JOURNAL,
     PROBE_RESULTS,
     REJECTED,
@@ -28,6 +24,14 @@ from shared.topics import (
     TICKET_EVENTS,
 )
 from tests.kit.librdkafka import CODECS, Raw, open_producer, produce, send
+from tests.services.sla.kit.other_producers import (
+    answered,
+    deadlines,
+    opened,
+    own_partition,
+    started,
+    write_as_0_1_0,
+)
 from tests.services.sla.kit.service import (
     EXPECTED_CREDITS,
     credits_by_name,
@@ -42,42 +46,10 @@ from tests.services.sla.kit.service import (
 pytestmark = pytest.mark.default_partitions
 
 
-def started(account):
-    return replace(subscription(f"S-{account}"), account=account)
-
-
-def opened(account, ticket):
-    return TicketOpened(account, f"S-{account}", ticket, "limited", "account", Instant(now_ms()))
-
-
-def answered(account, ticket):
-    return FirstResponseSent(account, ticket, Instant(now_ms()))
-
-
-def own_partition(account):
-    return partition_of(account.encode(), 6)
-
-
 def journalled(settings, *types):
     """The partition and the event of each entry of these types."""
     events = [(one.partition, json.loads(one.value)["event"]) for one in read_topic(settings, JOURNAL)]
     return [(partition, event) for partition, event in events if event["type"] in types]
-
-
-def deadlines(settings, kind):
-    return sorted(
-        one["ticket"] for one in map(json.loads, values(settings, DEADLINES)) if one["type"] == kind
-    )
-
-
-async def write_as_0_1_0(settings, topic, written):
-    """Records each of the `written` records in the journal partition with the number of its own."""
-    async with service_broker(settings, "test") as broker:
-        for partition, offset in written:
-            (record,) = read_ranges(settings, topic, {partition: (offset, offset + 1)})
-            entry = encode_record(read_entry(record, topic)[0], partition, now_ms(), [])
-            del entry.headers[RULES]
-            await append_records(broker, settings.topic(JOURNAL), partition, [entry])
 
 
 async def test_an_outage_earns_its_credit_and_transactions_leave_no_lag(topics):

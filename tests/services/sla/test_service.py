@@ -25,31 +25,21 @@ from shared.topics import (
     TERMS_EVENTS,
     TICKET_EVENTS,
     UPTIME_CHANGES,
-    Topic,
 )
-from tests.kit.ordered_producer import ordered_producer
 from tests.kit.waiting import until
-from tests.services.sla.conftest import StartSla
 from tests.services.sla.kit.service import (
     EXPECTED_CREDITS,
     OCTOBER,
+    StartSla,
     credits_by_name,
     october,
+    produce,
     published,
     replayed,
     sla_service,
     subscription,
     values,
 )
-
-
-def produce(settings: KafkaSettings, *records: tuple[Topic, bytes, bytes | None]) -> None:
-    """Appends records as any program could: a topic, a value, and an origin header."""
-    producer = ordered_producer(settings.bootstrap, retries=1_000)
-    for topic, value, origin in records:
-        headers = [] if origin is None else [("origin", origin)]
-        producer.send(settings.topic(topic), key=b"A-1", value=value, headers=headers)
-    producer.close()
 
 
 async def test_an_outage_becomes_a_credit_and_invalid_records_do_no_harm(topics: KafkaSettings) -> None:

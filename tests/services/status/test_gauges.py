@@ -9,13 +9,10 @@ from typing import Any
 import pytest
 
 from garant.events import (
-    Check,
     MaintenanceAnnounced,
     MaintenanceCancelled,
-    State,
     TargetConfigured,
     TargetDeclared,
-    TargetStateChanged,
 )
 from garant.terms import BUILT_IN_OUTAGE
 from garant.time import DAY, HOUR, MINUTE, Instant
@@ -30,15 +27,8 @@ from shared.topics import PROBE_TARGETS
 from tests.kit.waiting import until
 from tests.services.audit.kit.replicas import replica_of
 from tests.services.sla.kit.story import Story, instant, observed, started, state
+from tests.services.status.kit.gauges import CHECKS, NOON, changed
 from tests.services.status.kit.projected_page import SILENT_AFTER, ProjectedPage
-
-NOON = instant("2026-11-10 12:00")
-CHECKS = (Check("icmp", True),)
-
-
-def changed(target: str, to: State, minutes: int = 0) -> TargetStateChanged:
-    at = Instant(NOON + minutes * MINUTE)
-    return TargetStateChanged(target, at, to, at, ())
 
 
 def configured(target: str) -> TargetConfigured:

@@ -21,7 +21,7 @@ from tests.kit.librdkafka import CODECS, Raw, produce
 from tests.kit.waiting import until
 from tests.services.sla.kit.service import sla_service
 from tests.services.sla.kit.story import announced, instant, maintenance_cancelled, published, terms_with
-from tests.services.status.page.history.test_consumer import DOWN, NOW, UP, changed, publish, reading
+from tests.services.status.kit.events import DOWN, NOW, UP, changed, publish, reading
 
 
 async def test_every_codec_is_read_and_only_what_was_committed_counts(topics, tmp_path):

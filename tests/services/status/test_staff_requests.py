@@ -24,9 +24,9 @@ from tests.kit.postgres_server import PostgresServer
 from tests.kit.waiting import WITHIN_S, eventually
 from tests.services.sla.kit.service import sla_service
 from tests.services.sla.kit.story import published
-from tests.services.status.registry.maintenance.test_maintenance import plan
-from tests.services.status.registry.targets.test_targets import SHOP, ask
-from tests.services.status.test_service import TOKEN, StatusPage, report
+from tests.services.status.kit.incidents import plan
+from tests.services.status.kit.service import TOKEN, StatusPage, report
+from tests.services.status.kit.targets import SHOP, ask
 from tests.system.faults.garant_processes import process_starter
 
 

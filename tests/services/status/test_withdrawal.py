@@ -10,8 +10,8 @@ from services.status.incidents.store import set_withdrawal
 from shared.database import wall_clock
 from shared.settings import KafkaSettings
 from tests.kit.waiting import eventually
-from tests.services.status.page.rendering.test_edits import search
-from tests.services.status.test_service import Start, report, start  # noqa: F401 - a fixture
+from tests.services.status.kit.pages import search
+from tests.services.status.kit.service import Start, report, start  # noqa: F401 - a fixture
 
 
 @pytest.mark.slow

@@ -33,8 +33,7 @@ from shared.kafka.cloudevents import DEAD_LETTER_REASON
 from shared.kafka.publish import publish_events
 from shared.settings import KafkaSettings
 from shared.topics import DEAD_LETTERS, DEADLINES, QUOTA, TERMS_EVENTS, TICKET_EVENTS
-from tests.deploy.observability.collector import Collector
-from tests.deploy.observability.test_traces import collector
+from tests.deploy.observability.collector import Collector, collector
 from tests.kit.mail.servers import BOUNCING_DOMAIN, MailServer
 from tests.kit.ordered_producer import ordered_producer
 from tests.services.sla.kit.service import sla_service

@@ -23,8 +23,7 @@ from shared.database import write_transaction
 from shared.locales.locale import read_translations
 from shared.topics import SUBSCRIPTION_EVENTS, TERMS_EVENTS, TICKET_EVENTS, UPTIME_CHANGES
 from tests.cli.kit.commands import garant, garant_json, refusal, run
-from tests.garant.client.test_api_documents import SUBSCRIPTION
-from tests.garant.client.test_endpoints import build_api, name_route
+from tests.garant.kit.apis import SUBSCRIPTION, build_api, name_route
 from tests.kit.databases import SetClock
 from tests.services.billing.kit.basics import CREDIT, ON_BOTH, UNTAXED_SELLER, Billing, book, credit, started
 from tests.services.console.kit.console import new_console, sign_in

@@ -16,7 +16,7 @@ from tests.kit.broken_steps import break_for, retry_set_aside
 from tests.kit.databases import SetClock
 from tests.services.billing.kit.basics import DEFAULT_RULES, ON_BOTH, Billing
 from tests.services.console.kit.console import new_console, sign_in
-from tests.services.status.alerts.test_alert_delivery import add, bodies, emails
+from tests.services.status.kit.alert_emails import add, bodies, emails
 
 OLD, NEW = "CH4431999123000889012", "CH9300762011623852957"
 

@@ -13,16 +13,10 @@ from garant.choices import LANGUAGES
 from garant.client.conditions import ConditionCase
 from services.console.staff.screen import find_screens
 from shared.alerts.wording import alert_locale
-from shared.conditions.declarations import read_declarations
 from shared.conditions.wording import link_case, word_case
-from tests.deploy.observability.test_metrics import METRICS, ROOT, RULES
+from tests.deploy.kit.metrics import METRICS, ROOT, RULES
+from tests.shared.kit.conditions import DECLARED
 
-FOLDERS = [
-    path.parent.relative_to(ROOT)
-    for top in ("shared", "services")
-    for path in sorted((ROOT / top).glob("*/conditions.toml"))
-]
-DECLARED = [(folder, one) for folder in FOLDERS for one in read_declarations(".".join(folder.parts)).values()]
 each_condition = pytest.mark.parametrize(("folder", "one"), DECLARED, ids=[one.name for _, one in DECLARED])
 
 NOT_ON_ONE_SERVER = {

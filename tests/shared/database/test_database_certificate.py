@@ -3,11 +3,6 @@ password only to a PostgreSQL whose certificate is for its host and from that au
 
 from __future__ import annotations
 
-import socketserver
-import ssl
-import threading
-from collections.abc import Iterator
-from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
@@ -17,9 +12,7 @@ import trustme
 from cli.local.ports import HOST
 from services.billing.tables import BILLING_DATABASE
 from shared.database import DatabaseUnusable, migrate, open_engine, open_read_only
-
-TLS_REQUEST = (8).to_bytes(4) + (80_877_103).to_bytes(4)
-"""PostgreSQL's SSLRequest."""
+from tests.shared.kit.tls_database import tls_server
 
 
 @pytest.fixture
@@ -30,33 +23,6 @@ def authority(clean_environment: pytest.MonkeyPatch, tmp_path: Path) -> trustme.
     clean_environment.setenv("PGSSLMODE", "verify-full")
     clean_environment.setenv("PGSSLROOTCERT", str(file))
     return made
-
-
-@contextmanager
-def tls_server(certificate: trustme.LeafCert | None) -> Iterator[tuple[str, bytearray]]:
-    """A server that speaks PostgreSQL's protocol up to TLS, which it refuses without a certificate. Returns
-    its URL, and what it gets from clients that trust it."""
-    context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
-    if certificate is not None:
-        certificate.configure_cert(context)
-    received = bytearray()
-
-    class Connection(socketserver.BaseRequestHandler):
-        def handle(self) -> None:
-            assert self.request.recv(8) == TLS_REQUEST
-            self.request.sendall(b"N" if certificate is None else b"S")
-            if certificate is not None:
-                with suppress(OSError), context.wrap_socket(self.request, server_side=True) as trusted:
-                    received.extend(trusted.recv(1_000))
-
-    with socketserver.ThreadingTCPServer((HOST, 0), Connection) as server:
-        thread = threading.Thread(target=server.serve_forever, args=(0.02,))
-        thread.start()
-        try:
-            yield f"postgresql://me:secret@{HOST}:{server.server_address[1]}/x", received
-        finally:
-            server.shutdown()
-            thread.join()
 
 
 def start(url: str) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from contextlib import contextmanager
 
+import pytest
 from fastapi.responses import JSONResponse
 
 from garant.client.support.setup import GET_SETUP, KEEP_TERMS
@@ -21,7 +22,7 @@ from shared.topics import TERMS_EVENTS
 from tests.cli.kit.commands import TOKEN, serve_api
 from tests.kit.databases import migrated_database
 from tests.services.status.kit.basics import site
-from tests.services.status.page.history.test_verdicts import new_projection
+from tests.services.status.kit.terms import new_projection
 
 
 class StandInSupport:
@@ -79,3 +80,10 @@ def serve_terms(folder, subscriptions=None, support=None):
         api.get("/measuring-problems", response_model=dict[str, object])(lambda: no_problems)
         with serve_api(api, "status"):
             yield published
+
+
+@pytest.fixture
+def published(tmp_path, clean_environment):
+    clean_environment.setenv("GARANT_HOME", str(tmp_path))  # without the tokens of billing and support
+    with serve_terms(tmp_path) as events:
+        yield events

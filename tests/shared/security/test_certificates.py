@@ -17,7 +17,7 @@ from shared.security.certificate_sources import CertificateFile, TlsServer
 from shared.security.certificate_watch import Expiry, read_expiries
 from shared.service.certificates import list_common_sources
 from tests.kit.certificates import NOW, authority_pem, issue
-from tests.shared.database.test_database_certificate import tls_server
+from tests.shared.kit.tls_database import tls_server
 
 OLD, NEW = trustme.CA(), trustme.CA()
 

@@ -22,7 +22,7 @@ from shared.terms.drafts.terms_file import read_terms_file
 from shared.terms.fields import kinds
 from shared.terms.fields.descriptions import DESCRIPTIONS
 from shared.terms.fields.lookup import fields_of
-from tests.shared.terms.test_terms_wording import terms_with, words
+from tests.shared.kit.terms_wording import terms_with, words
 
 WITHOUT_OPTIONS = {
     "uptime.maintenance.excluded": True,

@@ -1,6 +1,5 @@
 """The terms in words: every field that matters to a customer shows, in every language."""
 
-import copy
 import re
 from string import Formatter
 
@@ -15,6 +14,7 @@ from shared.terms.fields.descriptions import WORD_KEYS
 from shared.terms.fields.lookup import all_fields
 from shared.terms.wording.changes import compare_sections
 from shared.terms.wording.describe import describe_terms
+from tests.shared.kit.terms_wording import terms_with, words
 
 TIERS = [{"below_percent": "99.5", "percent_of_fee": "10"}, {"below_percent": "95", "hours_of_fee": "1.5"}]
 BLOCKS = {"rule": "blocks", "minutes": 30, "percent_of_fee": "5", "beyond_allowance": False}
@@ -113,22 +113,6 @@ CHANGES = {
     "credits.at_end": ["forfeited"],
 }
 FOR_STAFF = {"at_risk_percent", "news_grace_minutes"}
-
-
-def terms_with(*changes):
-    document = msgspec.json.decode(msgspec.json.encode(BUILT_IN))
-    for path, value in (item for change in changes for item in change.items()):
-        *parents, last = (int(name) if name.isdigit() else name for name in path.split("."))
-        section = document
-        for name in parents:
-            section = section[name]
-        section[last] = copy.deepcopy(value)
-    return msgspec.convert(document, Terms)
-
-
-def words(terms, language="en", **more):
-    lines = [line for section in describe_terms(terms, language, **more) for line in section.lines()]
-    return "\n".join(lines).replace("\xa0", " ")
 
 
 def field_names(kind):

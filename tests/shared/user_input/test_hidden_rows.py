@@ -1,15 +1,10 @@
 """A workbook's hidden and struck-through rows stop an import until somebody says what becomes of them."""
 
-import io
-
 import pytest
-from openpyxl import Workbook
-from openpyxl.styles import Font
 
 from shared.user_input.sheets.hidden_rows import HiddenRowsUndecided, format_lines
 from shared.user_input.sheets.tables import read_table
-from tests.shared.user_input.test_tables import COLUMNS, merged, repacked
-from tests.shared.user_input.test_workbook_xml import workbook
+from tests.shared.kit.workbooks import COLUMNS, merged, repacked, untidy_workbook, workbook
 
 ROWS = [["id", "price"], ["S-1", 1], ["S-2", 2], ["S-3", 3], ["S-4", 4]]
 STYLES = (
@@ -17,19 +12,6 @@ STYLES = (
     b'<cellXfs><xf fontId="0"/><xf fontId="1"/><xf fontId="2"/></cellXfs>'
     b"<dxfs><dxf><font><strike/></font></dxf></dxfs></styleSheet>"
 )
-
-
-def untidy_workbook(rows, hidden=(), struck=()):
-    """An xlsx file in which the rows numbered `hidden` are hidden, and the cells `struck` struck through."""
-    book = Workbook()
-    for row in rows:
-        book.active.append(row)
-    for number in hidden:
-        book.active.row_dimensions[number].hidden = True
-    for cell in struck:
-        book.active[cell].font = Font(strike=True)
-    book.save(file := io.BytesIO())
-    return file.getvalue()
 
 
 def styled(rows, strings=""):

@@ -7,6 +7,7 @@ from urllib.parse import quote
 import pytest
 
 from shared.user_input.quoted_history import QuotedHistory, read_new_text, read_own_words
+from tests.shared.kit.quoted_emails import BANNER, join, mark, wrap
 
 LINK = "https://aide.vendor.example/export?page=3"
 REQUEST = "Bonjour,\n\nL'export des factures s'arrête à la page 3 depuis ce matin.\n\nMerci\nAnna"
@@ -14,7 +15,6 @@ QUESTIONS = ["Avez-vous redémarré le serveur d'export ?", "Combien de factures
 FOOTER = "--\nSupport Vendor, ticket T-000001\nRépondez à cet e-mail pour compléter votre demande."
 ADVICE = f"Nous avons augmenté le délai de l'export à 120 secondes, comme le décrit la page {LINK} du manuel."
 ATTRIBUTION = "Le 3 janvier 2027 à 10:12, Anna a écrit :"
-BANNER = "ATTENTION : expéditeur externe. Ne cliquez sur aucun lien si vous ne connaissez pas l'expéditeur."
 NEW = "Cela fonctionne de nouveau."
 OUTLOOK = (
     "________________________________\nDe\xa0: Support <support@vendor.example>\n"
@@ -36,18 +36,6 @@ HEADINGS = [
     "*From:* Support\n*Sent:* Sunday, January 3, 2027 10:30 AM\n*To:* Anna\n*Subject:* RE: Export",
     "On Jan 3, 2027, at 10:30, Support <support@vendor.example> wrote:",
 ]
-
-
-def mark(text):
-    return "\n".join(f"> {line}".rstrip() for line in text.split("\n"))
-
-
-def wrap(text, width):
-    return "\n".join(textwrap.fill(line, width, break_long_words=False) for line in text.split("\n"))
-
-
-def join(*paragraphs):
-    return "\n\n".join(paragraphs)
 
 
 REPLY = join("Bonjour Anna,", ADVICE, *QUESTIONS, "Merci\nEve", FOOTER, f"{ATTRIBUTION}\n{mark(REQUEST)}")

@@ -16,9 +16,9 @@ from shared.user_input.durations import read_duration
 from shared.user_input.errors import TableUnreadable
 from shared.user_input.numbers import find_currency, read_amount, read_percent
 from shared.user_input.sheets.spreadsheet_output import as_text_cell, from_text_cell
-from shared.user_input.sheets.tables import MAX_LINE, MAX_ROWS, MAX_TABLE_BYTES, read_table
+from shared.user_input.sheets.tables import MAX_LINE, MAX_ROWS, MAX_TABLE_BYTES
+from tests.shared.kit.workbooks import merged, read, repacked
 
-COLUMNS = {"id": ("number",), "name": ("company", "Société"), "price": ("Preis",), "starts_on": ("Beginn",)}
 HEADER = ["id", "name", "price", "starts_on"]
 ROWS = [["S-1", "Müller; Söhne, AG", "1200.50", "2027-02-01"], ["S-2", 'Café "Zoë"', "99", ""]]
 
@@ -41,17 +41,6 @@ def as_xlsx(formats=None, hidden=(), **sheets):
             sheet[cell].number_format = number_format
     workbook.save(file := io.BytesIO())
     return file.getvalue()
-
-
-def repacked(data, change, part="worksheets/"):
-    with zipfile.ZipFile(io.BytesIO(data)) as old, zipfile.ZipFile(file := io.BytesIO(), "w", 8) as new:
-        for name in old.namelist():
-            new.writestr(name, change(old.read(name)) if part in name else old.read(name))
-    return file.getvalue()
-
-
-def read(data):
-    return read_table(data if isinstance(data, bytes) else data.encode(), COLUMNS, required=("id", "price"))
 
 
 def cells(data):
@@ -137,12 +126,6 @@ def test_no_row_of_a_workbook_is_left_out_in_silence():
     assert b'ref="A1:D3"' in zipfile.ZipFile(io.BytesIO(data)).read("xl/worksheets/sheet1.xml")
     assert cells(repacked(data, lambda xml: xml.replace(b'ref="A1:D3"', b'ref="A1:B2"'))) == ROWS
     assert cells(as_xlsx(hidden=["Old"], New=[HEADER, *ROWS], Old=[HEADER, ROWS[0]])) == ROWS
-
-
-def merged(data, *ranges):
-    merges = "".join(f'<mergeCell ref="{one}"/>' for one in ranges)
-    end = f"</sheetData><mergeCells>{merges}</mergeCells>".encode()
-    return repacked(data, lambda xml: xml.replace(b"</sheetData>", end))
 
 
 def test_a_merged_cell_counts_for_each_of_its_rows_unless_it_may_be_their_sum():

@@ -1,35 +1,15 @@
 """Workbooks as other programs write them, and small files that stand for a great deal of work."""
 
-import io
 import zipfile
 
 import pytest
 
 from shared.user_input.errors import TableUnreadable
 from shared.user_input.sheets.xlsx_archive import XmlPart
-from tests.shared.user_input.test_tables import read
+from tests.shared.kit.workbooks import read, workbook
 
 TOO_MUCH = "too many cells, empty rows, formats or long texts"
-HEADER = '<row><c t="str"><v>id</v></c><c t="str"><v>price</v></c></row>'
 SHARED = '<row><c t="s"><v>0</v></c></row>'
-
-
-def workbook(rows="", strings="", styles="", sheets=1, merges="", prolog="", settings="", method=8):
-    listed = "".join(f'<sheet name="S{one}" r:id="a"/>' for one in range(sheets))
-    parts = {
-        "[Content_Types].xml": '<Types><Override PartName="/s.xml" ContentType="sharedStrings+xml"/></Types>',
-        "xl/workbook.xml": f"<workbook>{settings}<sheets>{listed}</sheets></workbook>",
-        "xl/_rels/workbook.xml.rels": (
-            '<Relationships><Relationship Id="a" Type="worksheet" Target="a.xml"/></Relationships>'
-        ),
-        "xl/a.xml": f"{prolog}<worksheet><sheetData>{HEADER}{rows}</sheetData>{merges}</worksheet>",
-        "xl/styles.xml": f'<styleSheet><cellXfs><xf/><xf numFmtId="14"/>{styles}</cellXfs></styleSheet>',
-        "s.xml": f"<sst>{strings}</sst>",
-    }
-    with zipfile.ZipFile(file := io.BytesIO(), "w", method) as archive:
-        for name, xml in parts.items():
-            archive.writestr(name, xml)
-    return file.getvalue()
 
 
 @pytest.mark.parametrize(

@@ -27,10 +27,10 @@ from services.console.screens.customers.import_report import explain_finding
 from shared.customer_import.findings import finding
 from shared.locales.locale import Locale, read_translations
 from shared.locales.mistakes import summarize_mistake, word_in_english, word_mistake
-from tests.garant.client.test_endpoints import build_api
+from tests.garant.kit.apis import build_api
 from tests.kit.databases import migrated_database
 from tests.kit.source_files import read_source, sources
-from tests.repository.test_texts import fields
+from tests.repository.kit.translations import fields
 from tests.shared.kit.apis import APIS, DATABASES, TOKEN
 
 WRONG_VALUES = ("", " é\0\n", "x" * 100_001, "\ud800", "0001-01-01", "9999-12-31", -(10**30), 10**30, 0.5, [])

@@ -5,10 +5,7 @@ from __future__ import annotations
 import os
 import subprocess
 import sys
-import urllib.error
-import urllib.request
 from collections.abc import Iterator
-from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
@@ -16,14 +13,13 @@ from pydantic import SecretStr
 
 from cli.local.ports import free_port
 from services.billing.transfers.connectors.tryton.connector import TrytonConnector, TrytonSettings
-from tests.kit.plugins.selection import find_program
-from tests.kit.waiting import eventually
-from tests.services.billing.conftest import billing, http, kind
+from tests.services.billing.kit.connectors import TRYTON_SERIES
+from tests.services.billing.kit.fixtures import billing, http, kind
+from tests.services.billing.kit.stripe_mock import running, served_account, stripe_url
 
-__all__ = ["billing", "http", "kind"]
+__all__ = ["billing", "http", "kind", "served_account", "stripe_url"]
 
 PASSWORD = "Kq7-wjXz9_plumb"  # noqa: S105
-TRYTON_SERIES = os.environ.get("GARANT_TEST_TRYTON", "8.2")
 TRYTON = [f"{name}=={TRYTON_SERIES}.*" for name in ("trytond", "trytond-account-invoice", "proteus")]
 
 
@@ -34,40 +30,6 @@ def pytest_itemcollected(item: pytest.Item) -> None:
     if "tryton_settings" in fixtures:  # whichever runs first installs Tryton and makes its database
         item.add_marker(pytest.mark.slow)
         item.add_marker(pytest.mark.deadline(600))
-
-
-@contextmanager
-def running(url: str, *command: str | Path) -> Iterator[None]:
-    """Runs a server until the block ends, which begins when it answers."""
-    process = subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-    try:
-        eventually(lambda: process.poll() is not None or _answers(url))
-        assert process.poll() is None, f"{command[0]} ended"
-        yield
-    finally:
-        process.kill()
-        process.wait()
-
-
-def _answers(url: str) -> bool:
-    try:
-        urllib.request.urlopen(url, timeout=5).close()  # noqa: S310
-    except urllib.error.HTTPError as answer:
-        answer.close()
-        return True
-    except OSError:
-        return False
-    return True
-
-
-@pytest.fixture(scope="session")
-def stripe_url() -> Iterator[str]:
-    """Stripe's `stripe-mock`, which checks each call against the description of the API."""
-    program = find_program("stripe-mock")
-    url = f"http://127.0.0.1:{free_port()}"
-    unused = f"127.0.0.1:{free_port()}"  # or the mocks of two workers take the same port for HTTPS
-    with running(url, program, "-http-addr", url.removeprefix("http://"), "-https-addr", unused):
-        yield url
 
 
 @pytest.fixture(scope="session")

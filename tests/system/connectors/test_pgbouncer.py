@@ -31,8 +31,7 @@ from shared.topics import CREDITS
 from tests.kit.databases import empty_url
 from tests.kit.waiting import WITHIN_S
 from tests.services.billing.kit.basics import credit
-from tests.services.billing.kit.service import run_service, wait_for
-from tests.services.billing.test_service import publish
+from tests.services.billing.kit.service import publish, run_service, wait_for
 from tests.system.connectors.pgbouncer import behind_pgbouncer
 from tests.system.connectors.stripe_account import StripeAccount
 

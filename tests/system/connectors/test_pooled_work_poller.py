@@ -10,7 +10,7 @@ from services.billing.tables import BILLING_DATABASE, counters
 from shared.database import open_engine
 from tests.kit.databases import migrated_database
 from tests.kit.waiting import WITHIN_S
-from tests.services.billing.runtime.test_work_poller import only_the_poller_wakes  # noqa: F401
+from tests.services.billing.kit.rounds import only_the_poller_wakes  # noqa: F401
 from tests.system.connectors.pgbouncer import behind_pgbouncer
 
 pytestmark = pytest.mark.needs("pgbouncer", "postgresql")

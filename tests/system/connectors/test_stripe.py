@@ -6,7 +6,6 @@ from datetime import date
 
 import pytest
 from msgspec.structs import replace
-from pydantic import SecretStr
 
 from garant.money import Amount
 from services.billing.transfers.connectors.connector import (
@@ -17,18 +16,11 @@ from services.billing.transfers.connectors.connector import (
     SystemUnreachable,
 )
 from services.billing.transfers.connectors.stripe.connector import StripeConnector
-from services.billing.transfers.connectors.stripe.settings import StripeSettings
 from tests.services.billing.kit.basics import Billing
+from tests.services.billing.kit.connectors import check_with, connect, transfer
 from tests.services.billing.kit.customer_year import bill_year
-from tests.services.billing.transfers.test_connectors import check_with, transfer
 from tests.system.connectors.stripe_account import StripeAccount
 from tests.system.connectors.stripe_openapi import find_departures
-
-RATES = {date(2018, 1, 1): "txr_77", date(2024, 1, 1): "txr_81"}
-
-
-def connect(url: str, key: str = "sk_test_123", **settings) -> StripeConnector:
-    return StripeConnector(StripeSettings(url=url, key=SecretStr(key), **{"tax_rates": RATES, **settings}))
 
 
 @pytest.fixture

@@ -28,17 +28,17 @@ from services.billing.transfers.schedule import retry_transfers
 from services.billing.transfers.store import count_problems, list_transfers
 from shared.database import write_transaction
 from shared.settings import SettingsInvalid
-from tests.services.billing.credits.test_late_and_capped_credits import (
+from tests.services.billing.kit.basics import ON_BOTH, RULES, credit
+from tests.services.billing.kit.capped_credits import (
     TEXTS,
     by_amount,
     capped_terms,
     november,
 )
-from tests.services.billing.kit.basics import ON_BOTH, RULES, credit
+from tests.services.billing.kit.connectors import connect
 from tests.services.billing.kit.goodwill import give_goodwill, take_goodwill_back
 from tests.system.connectors.stripe_account import StripeAccount
 from tests.system.connectors.stripe_books import MONTH_S, Refusal
-from tests.system.connectors.test_stripe import connect
 
 CREDIT = "sub_1/uptime/2025-11"
 REFERENCE = f"{CREDIT}#1"

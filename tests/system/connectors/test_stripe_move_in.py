@@ -15,11 +15,11 @@ from cli.local.run_state import read_run
 from garant.client import BILLING, SUPPORT
 from garant.money import round_half_up
 from shared.calendar import local_date, term_of
-from tests.cli.local.test_move_in import vendors_server
+from tests.cli.kit.vendors import vendors_server
 from tests.kit.broker import new_prefix
 from tests.kit.garant_up import STAFF, empty_environment, running
 from tests.kit.waiting import eventually
-from tests.services.console.conftest import console_address, find_accessibility_problems, signed_in
+from tests.services.console.kit.running import console_address, find_accessibility_problems, signed_in
 from tests.system.connectors.stripe_account import StripeAccount
 
 CUSTOMERS = 200

@@ -11,9 +11,8 @@ from services.billing.transfers.connectors.connector import SystemUnreachable
 from services.billing.transfers.jobs import plan_transfers
 from shared.database import write_transaction
 from tests.services.billing.kit.basics import CREDIT, ON_BOTH, credit
-from tests.services.billing.transfers.test_connectors import Spreadsheet, transfer
+from tests.services.billing.kit.connectors import Spreadsheet, connect, transfer
 from tests.system.connectors.stripe_account import StripeAccount
-from tests.system.connectors.test_stripe import connect
 
 
 @pytest.fixture

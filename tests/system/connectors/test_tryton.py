@@ -27,16 +27,15 @@ from services.billing.transfers.connectors.tryton.connector import TrytonConnect
 from services.billing.transfers.connectors.tryton.diagnosis import diagnose
 from services.billing.transfers.jobs import plan_transfers, transfer_credits
 from services.billing.transfers.store import list_transfers
-from tests.services.billing.credits.test_late_and_capped_credits import (
+from tests.services.billing.kit.basics import Billing, credit
+from tests.services.billing.kit.capped_credits import (
     TEXTS,
     by_amount,
     capped_terms,
     november,
 )
-from tests.services.billing.kit.basics import Billing, credit
+from tests.services.billing.kit.connectors import TRYTON_SERIES, check_with, transfer
 from tests.services.billing.kit.customer_year import bill_year
-from tests.services.billing.transfers.test_connectors import check_with, transfer
-from tests.system.connectors.conftest import TRYTON_SERIES
 from tests.system.connectors.tryton_books import Books, Customer
 
 OF_A_1 = ["party.code", "=", "A-1"]

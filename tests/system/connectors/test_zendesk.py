@@ -21,8 +21,8 @@ from services.support.help_desks.zendesk.source import Source
 from services.support.settings import SupportSettings
 from shared.database import write_transaction
 from tests.kit.waiting import eventually
-from tests.services.support.conftest import api_clock, clock, database, engine, http, url
 from tests.services.support.kit.basics import add_subscription
+from tests.services.support.kit.fixtures import api_clock, clock, database, engine, http, url
 from tests.services.support.kit.zendesk_tickets import (
     AGENT,
     CUSTOMER,

@@ -34,7 +34,7 @@ SERVICES = ("sla", *DATABASES)
 _TOKEN = "token-of-the-tests"  # noqa: S105
 
 
-class Installation:
+class BackedUpServices:
     """The SLA service, billing, support and the status page. `settings` are added to the environment of
     the services and commands that start from then on."""
 
@@ -209,3 +209,25 @@ class Installation:
     def _run_postgres(self, program: str, *arguments: str) -> None:
         result = subprocess.run([find_programs() / program, *arguments], capture_output=True, text=True)
         assert result.returncode == 0, result.stderr
+
+
+def wait_for_outages(it: BackedUpServices) -> None:
+    """Return once each partition of the journal has both outages: a subscription that comes before them gets
+    its credits in more steps."""
+
+    def count_changes() -> int:
+        return sum(b"TargetStateChanged" in (each.value or b"") for each in read_topic(it.kafka, JOURNAL))
+
+    eventually(lambda: count_changes() == 5 * it.kafka.partitions(JOURNAL))
+
+
+def start_subscription(it: BackedUpServices, subscription: str) -> None:
+    """Start a subscription, and wait for the credits of its outages where the SLA service runs."""
+    body = {"account": f"A{subscription}", "subscription": subscription, "deployment": "cloud"}
+    terms = {"price": "1200.00", "term": "year", "starts_on": "2026-10-01", "language": "fr"}
+    it.request("billing", "POST", "/subscriptions", body | terms | {"targets": ["shop"]})
+
+
+def open_ticket(it: BackedUpServices) -> str:
+    body = {"account": "AS-1", "subscription": "S-1", "severity": "serious"}
+    return str(it.request("support", "POST", "/tickets", body)["ticket"])

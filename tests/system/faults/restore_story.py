@@ -26,7 +26,7 @@ from shared.clock import wall_clock
 from tests.kit.mail.relay import Relay
 from tests.kit.mail.servers import AUTHSERV_ID, MailServer
 from tests.kit.waiting import eventually
-from tests.system.faults.backup_installation import DATABASES, Installation
+from tests.system.faults.backup_installation import DATABASES, BackedUpServices
 
 ROUNDS = ("early", "late")
 _READER = "reader@public.example"
@@ -54,7 +54,7 @@ def _instant(day: date) -> Instant:
 class Vendor:
     """The people who use an installation. Emails come in through `mail`, and go out through `relay`."""
 
-    def __init__(self, installation: Installation, mail: MailServer, relay: Relay, mailbox: str) -> None:
+    def __init__(self, installation: BackedUpServices, mail: MailServer, relay: Relay, mailbox: str) -> None:
         self.it, self._mail, self._relay, self._mailbox = installation, mail, relay, mailbox
         self._today = datetime.now(UTC).date()
         self._starts_on = _first_of_month(self._today, 3)
@@ -268,7 +268,7 @@ def running_vendor(home: Path, mail: MailServer) -> Iterator[Vendor]:
     }
     settings = {f"GARANT_SUPPORT_{name}": str(value) for name, value in support.items()}
     settings |= {"GARANT_STATUS_CONFIG": str(page), "GARANT_STATUS_GATHER_S": "0"}
-    installation = Installation(home, settings)
+    installation = BackedUpServices(home, settings)
     try:
         relay.start()
         installation.start()

@@ -47,7 +47,7 @@ from tests.kit.ordered_producer import ordered_producer
 from tests.kit.waiting import WITHIN_S, eventually
 from tests.services.billing.kit.basics import SetClock, started
 from tests.services.support.kit.basics import ANNA, OUR_SERVER, add_customers
-from tests.services.support.notifications.test_status_notifications import notification
+from tests.services.support.kit.status_emails import notification
 from tests.system.faults.garant_processes import GarantProcess, process_starter
 from tests.system.faults.service_environment import (
     Storage,

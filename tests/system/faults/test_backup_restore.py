@@ -21,7 +21,13 @@ from shared.kafka.blocking_reader import partition_offsets, read_topic
 from shared.security.signatures import read_public_keys, verify
 from shared.topics import BILLING_CREDITS, CREDITS, JOURNAL, PROBE_RESULTS, SUBSCRIPTION_EVENTS
 from tests.kit.waiting import eventually
-from tests.system.faults.backup_installation import DATABASES, Installation
+from tests.system.faults.backup_installation import (
+    DATABASES,
+    BackedUpServices,
+    open_ticket,
+    start_subscription,
+    wait_for_outages,
+)
 from tests.system.faults.two_outages import FIRST, OUTAGE, SLOT, events
 
 pytestmark = pytest.mark.needs("initdb")
@@ -30,9 +36,9 @@ ALIGN = ("archive", "align")
 
 
 @pytest.fixture(scope="module")
-def installation(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Installation]:
+def installation(tmp_path_factory: pytest.TempPathFactory) -> Iterator[BackedUpServices]:
     """An installation in which subscription S-1 has got credits for two outages."""
-    installation = Installation(tmp_path_factory.mktemp("installation"))
+    installation = BackedUpServices(tmp_path_factory.mktemp("installation"))
     try:
         installation.publish(*events())
         installation.start()
@@ -44,35 +50,13 @@ def installation(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Installat
 
 
 @pytest.fixture
-def it(installation: Installation) -> Installation:
+def it(installation: BackedUpServices) -> BackedUpServices:
     """The same, with all its services running."""
     installation.start()
     return installation
 
 
-def wait_for_outages(it: Installation) -> None:
-    """Return once each partition of the journal has both outages: a subscription that comes before them gets
-    its credits in more steps."""
-
-    def count_changes() -> int:
-        return sum(b"TargetStateChanged" in (each.value or b"") for each in read_topic(it.kafka, JOURNAL))
-
-    eventually(lambda: count_changes() == 5 * it.kafka.partitions(JOURNAL))
-
-
-def start_subscription(it: Installation, subscription: str) -> None:
-    """Start a subscription, and wait for the credits of its outages where the SLA service runs."""
-    body = {"account": f"A{subscription}", "subscription": subscription, "deployment": "cloud"}
-    terms = {"price": "1200.00", "term": "year", "starts_on": "2026-10-01", "language": "fr"}
-    it.request("billing", "POST", "/subscriptions", body | terms | {"targets": ["shop"]})
-
-
-def open_ticket(it: Installation) -> str:
-    body = {"account": "AS-1", "subscription": "S-1", "severity": "serious"}
-    return str(it.request("support", "POST", "/tickets", body)["ticket"])
-
-
-def test_billing_and_support_are_restored_from_older_dumps(it: Installation) -> None:
+def test_billing_and_support_are_restored_from_older_dumps(it: BackedUpServices) -> None:
     """Events published since the dump are in Kafka: billing gets them back and books them, and ids are not
     used again."""
     it.wait_for_credits("S-1", 2)
@@ -99,7 +83,7 @@ def test_billing_and_support_are_restored_from_older_dumps(it: Installation) -> 
     it.garant("verify")
 
 
-def test_when_kafka_alone_is_lost_it_gets_later_events_from_the_databases(it: Installation) -> None:
+def test_when_kafka_alone_is_lost_it_gets_later_events_from_the_databases(it: BackedUpServices) -> None:
     it.garant("archive", "write", str(it.home / "kafka-archive"))
     it.kill("sla")
     count = len(list(read_topic(it.kafka, SUBSCRIPTION_EVENTS)))
@@ -118,7 +102,7 @@ def test_when_kafka_alone_is_lost_it_gets_later_events_from_the_databases(it: In
 
 
 @contextmanager
-def other_events(it: Installation) -> Iterator[None]:
+def other_events(it: BackedUpServices) -> Iterator[None]:
     """Publish events about other targets all the time."""
     stop = threading.Event()
 
@@ -143,7 +127,7 @@ def other_events(it: Installation) -> Iterator[None]:
 
 
 @pytest.mark.slow
-def test_everything_is_lost_and_restored_from_an_archive_written_while_all_ran(it: Installation) -> None:
+def test_everything_is_lost_and_restored_from_an_archive_written_while_all_ran(it: BackedUpServices) -> None:
     """What was published after the last run is lost; published again, it counts once. The digests of the
     journal are the same at the same positions."""
     ticket, folder = open_ticket(it), str(it.home / "archive")
@@ -190,11 +174,11 @@ def test_everything_is_lost_and_restored_from_an_archive_written_while_all_ran(i
     it.garant("verify")
 
 
-def outage_credits(it: Installation, subscription: str) -> list[tuple[str, int, str]]:
+def outage_credits(it: BackedUpServices, subscription: str) -> list[tuple[str, int, str]]:
     return [one for one in it.credits(subscription) if "/outage/" in one[0]]
 
 
-def publish_third_outage(it: Installation) -> None:
+def publish_third_outage(it: BackedUpServices) -> None:
     """32 hours in November."""
     slots = [Instant(FIRST + 33 * 24 * HOUR + number * SLOT) for number in range(24)]
     it.publish(

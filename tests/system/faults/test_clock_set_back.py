@@ -12,9 +12,9 @@ from garant.time import MINUTE, parse_instant
 from shared.clock import wall_clock
 from shared.settings import KafkaSettings
 from tests.kit.waiting import eventually
-from tests.services.status.test_service import StatusPage
+from tests.services.status.kit.service import StatusPage
 from tests.system.faults.garant_processes import CLOCK, change_clock
-from tests.system.faults.test_outage_to_invoice import Installation
+from tests.system.faults.outage_to_invoice import ProbedServices
 
 PAGE = "{vendor: Acme SA, product: Shop, groups: [{components: [{id: shop, name: Shop, targets: [shop]}]}]}"
 
@@ -31,7 +31,7 @@ def seconds_ahead(page: StatusPage) -> float:
 @pytest.mark.slow
 def test_the_state_is_unknown_until_the_clock_has_caught_up(topics: KafkaSettings, tmp_path: Path) -> None:
     """The broker keeps this machine's clock, which thus plays the one that was ahead."""
-    clock, it = tmp_path / "clock", Installation(topics, tmp_path)
+    clock, it = tmp_path / "clock", ProbedServices(topics, tmp_path)
     it.environment[CLOCK] = str(clock)
     page = StatusPage(tmp_path / "status", **it.environment)
     (page.home / "page.yaml").write_text(PAGE)

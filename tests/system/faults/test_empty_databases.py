@@ -11,7 +11,7 @@ import pytest
 
 from garant.client import send_request
 from tests.kit.waiting import eventually
-from tests.system.faults.backup_installation import DATABASES, Installation
+from tests.system.faults.backup_installation import DATABASES, BackedUpServices
 
 pytestmark = [pytest.mark.scenario, pytest.mark.needs("initdb")]
 
@@ -19,21 +19,21 @@ TARGET = {"target": "app", "name": "App", "host": "app.example", "checks": [{"ch
 
 
 @pytest.fixture(scope="module")
-def it(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Installation]:
+def it(tmp_path_factory: pytest.TempPathFactory) -> Iterator[BackedUpServices]:
     """The status service has SQLite, as on one server. The others have PostgreSQL."""
     home = tmp_path_factory.mktemp("installation")
-    with closing(Installation(home, {"GARANT_STATUS_DATABASE_URL": f"sqlite:///{home}/status.db"})) as it:
+    with closing(BackedUpServices(home, {"GARANT_STATUS_DATABASE_URL": f"sqlite:///{home}/status.db"})) as it:
         it.start()
         eventually(lambda: ask(it, "status", "/ready").status == 200)
         it.request("status", "POST", "/targets", TARGET | {"locations": ["zurich"]})
         yield it
 
 
-def ask(it: Installation, service: str, path: str):
+def ask(it: BackedUpServices, service: str, path: str):
     return send_request("GET", it.address(service) + path)
 
 
-def lose_database(it: Installation, name: str) -> None:
+def lose_database(it: BackedUpServices, name: str) -> None:
     """Returns once the service has started again, and waits."""
     it.kill(name)
     it.empty(name)
@@ -42,19 +42,19 @@ def lose_database(it: Installation, name: str) -> None:
     start_waiting(it, name)
 
 
-def start_waiting(it: Installation, name: str) -> None:
+def start_waiting(it: BackedUpServices, name: str) -> None:
     it.start(name, path="/live")
     eventually(lambda: f"garant restore --only {name}" in ask(it, name, "/ready").text)
 
 
-def correct(it: Installation, reason: str, hours_ago: int) -> None:
+def correct(it: BackedUpServices, reason: str, hours_ago: int) -> None:
     start, end = (f"{datetime.now(UTC) - timedelta(hours=hours_ago - n):%Y-%m-%dT%H:%MZ}" for n in (0, 1))
     it.garant(
         "target", "correct", "app", "down", "--from", start, "--until", end, "--reason", reason, "--yes"
     )
 
 
-def wait_for_corrections(it: Installation, *reasons: str) -> None:
+def wait_for_corrections(it: BackedUpServices, *reasons: str) -> None:
     def listed() -> list[str]:
         changes = it.request("status", "GET", "/activity")
         return [one["reason"] for one in changes if one["action"] == "target.corrected" and one["author"]]
@@ -63,14 +63,14 @@ def wait_for_corrections(it: Installation, *reasons: str) -> None:
     eventually(lambda: listed() == list(reasons))
 
 
-def confirm_review(it: Installation, name: str) -> None:
+def confirm_review(it: BackedUpServices, name: str) -> None:
     review = eventually(lambda: it.request("support", "GET", "/backups")["review"])
     assert review["databases"] == [name]
     assert "A restore awaits review" in it.garant("verify")
     it.garant("archive", "review", "--confirm")
 
 
-def test_status_keeps_its_page_while_it_waits_and_gets_activity_and_keys_back(it: Installation) -> None:
+def test_status_keeps_its_page_while_it_waits_and_gets_activity_and_keys_back(it: BackedUpServices) -> None:
     correct(it, "first", 5)
     incident = {"title": {"en": "Trouble"}, "text": {"en": "We look into it."}, "impact": "minor"}
     it.request("status", "POST", "/incidents", incident)
@@ -107,7 +107,7 @@ def test_status_keeps_its_page_while_it_waits_and_gets_activity_and_keys_back(it
 
 
 @pytest.mark.parametrize("name", DATABASES)
-def test_a_service_waits_and_says_why_until_it_is_aligned(it: Installation, name: str) -> None:
+def test_a_service_waits_and_says_why_until_it_is_aligned(it: BackedUpServices, name: str) -> None:
     lose_database(it, name)
     (condition,) = ask(it, name, "/conditions").json()
     assert (condition["name"], condition["cases"][0]["subject"]) == ("database_empty", name)

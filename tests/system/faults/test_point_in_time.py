@@ -9,14 +9,19 @@ from typing import Any
 import pytest
 
 from tests.services.billing.kit.basics import ADDRESS
-from tests.system.faults.backup_installation import DATABASES, Installation
-from tests.system.faults.test_backup_restore import open_ticket, start_subscription, wait_for_outages
+from tests.system.faults.backup_installation import (
+    DATABASES,
+    BackedUpServices,
+    open_ticket,
+    start_subscription,
+    wait_for_outages,
+)
 from tests.system.faults.two_outages import events
 
 pytestmark = [pytest.mark.needs("initdb"), pytest.mark.slow]
 
 
-def work(it: Installation, subscription: str) -> list[tuple[str, str]]:
+def work(it: BackedUpServices, subscription: str) -> list[tuple[str, str]]:
     """Changes each database. Returns the services and paths that show the changes."""
     seller = {"name": "Vendor AG", **ADDRESS, "charges_no_tax": True, "payment_instructions": "By transfer"}
     it.request("billing", "PUT", "/seller", seller)
@@ -37,7 +42,7 @@ def work(it: Installation, subscription: str) -> list[tuple[str, str]]:
 
 
 def test_recovery_to_the_latest_moment_needs_only_a_restart(tmp_path: Path) -> None:
-    with closing(Installation(tmp_path)) as it:
+    with closing(BackedUpServices(tmp_path)) as it:
         it.publish(*events())
         it.postgres.archive_wal()
         it.start()

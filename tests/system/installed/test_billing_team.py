@@ -20,7 +20,7 @@ from tests.cli.kit.secure_services import TOKEN
 from tests.kit.databases import SetClock
 from tests.kit.librdkafka import Raw, produce
 from tests.kit.waiting import WITHIN_S, eventually
-from tests.repository.docs.test_python_api import EXAMPLES, PAGE, write_team_project
+from tests.repository.kit.team_project import EXAMPLES, PAGE, write_team_project
 from tests.services.billing.kit.basics import CREDIT, Billing, billing_database, credit
 from tests.system.installed.environments import UV, install_with_uv, run
 

@@ -1,5 +1,5 @@
 """The status service, the SLA projection, billing, support, console and portal in one process, on a clock
-that the test moves. Where Kafka would carry an event, `Installation.record` does."""
+that the test moves. Where Kafka would carry an event, `OutageServices.record` does."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ ACCOUNTS = {"shop": "A-1", "api": "B-1", "own": "C-1"}
 """The customer of each target. Each pays CHF 100 a day, and `own` is not on the status page."""
 
 
-class Installation:
+class OutageServices:
     """The running services. Without `marked`, the journal begins as that of release 0.6.0 does."""
 
     def __init__(self, folder, stack, marked=True):
@@ -177,10 +177,10 @@ def settings_of(target, is_public):
 
 @contextmanager
 def running_installation(folder, marked=True):
-    """An `Installation` in `folder`. The environment names its services."""
+    """An `OutageServices` in `folder`. The environment names its services."""
     with ExitStack() as stack:
         environment = stack.enter_context(pytest.MonkeyPatch.context())
         environment.setenv("GARANT_PORTAL_TOKEN", secrets.token_urlsafe(32))
         environment.setenv("GARANT_HOME", str(folder))
         environment.setenv("GARANT_SLA_URL", f"http://127.0.0.1:{CLOSED_PORT}")
-        yield Installation(folder, stack, marked)
+        yield OutageServices(folder, stack, marked)

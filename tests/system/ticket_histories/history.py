@@ -70,7 +70,7 @@ def choose_steps(seed, count):
 
 
 class History:
-    """Applies steps to an `Installation`. `log` says what was done, and `figures` are by account. With
+    """Applies steps to `TicketServices`. `log` says what was done, and `figures` are by account. With
     `reads_pages`, each step ends with a look at the pages, which takes most of the time."""
 
     def __init__(self, it, reads_pages):

@@ -1,5 +1,5 @@
 """Support, the SLA projection, the figures, billing's statements, console and portal in one process. Where
-Kafka would carry events between them, `Installation.wait` does."""
+Kafka would carry events between them, `TicketServices.wait` does."""
 
 from __future__ import annotations
 
@@ -77,7 +77,7 @@ TERMS = Terms(
 )
 
 
-class Installation:
+class TicketServices:
     """The running services, with the customers of `SUBSCRIPTIONS` and their `PEOPLE`."""
 
     def __init__(self, folder, stack, now):
@@ -160,10 +160,10 @@ def contact_id(address):
 
 @contextmanager
 def running_installation(folder, now):
-    """An `Installation` in `folder` at the local time `now`. The environment names its services."""
+    """An `TicketServices` in `folder` at the local time `now`. The environment names its services."""
     with ExitStack() as stack:
         environment = stack.enter_context(pytest.MonkeyPatch.context())
         environment.setenv("GARANT_PORTAL_TOKEN", secrets.token_urlsafe(32))
         environment.setenv("GARANT_HOME", str(folder))
         environment.setenv("GARANT_SLA_URL", f"http://127.0.0.1:{CLOSED_PORT}")
-        yield Installation(folder, stack, now)
+        yield TicketServices(folder, stack, now)

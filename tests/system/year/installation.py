@@ -110,7 +110,7 @@ class Browser(httpx.Client):
         return self.submit(forms[0].action, **dict(forms[0].form_values()) | pressed)
 
 
-class Installation:
+class YearLongServices:
     """Garant's agent cannot probe the time that the clock skips. So the vendor's own monitoring publishes the
     states of the targets in `outages`, which has the start and end of each outage by target."""
 
@@ -222,7 +222,7 @@ class Installation:
 
 @contextmanager
 def running_installation(folder, relay, monkeypatch, starts_at, outages, *, has_mailbox=True):
-    """Yields an `Installation` with a Kafka of its own, because the broker must share its clock."""
+    """Yields an `YearLongServices` with a Kafka of its own, because the broker must share its clock."""
     fetch_kafka(Console())  # on the story's dates, a download could fail on the server's certificate
     home, clock = folder / "home", MovableClock(folder)
     clock.move_to(starts_at)
@@ -245,7 +245,7 @@ def running_installation(folder, relay, monkeypatch, starts_at, outages, *, has_
         monkeypatch.setenv(name, value)
     _show_on_public_page(home, [*outages, _UNSOLD_TARGET])
     with running(environment | clock.environment) as garant, ExitStack() as stack:
-        yield Installation(folder, environment, garant, clock, relay, outages, stack)
+        yield YearLongServices(folder, environment, garant, clock, relay, outages, stack)
 
 
 def _show_on_public_page(home, targets):

@@ -3,11 +3,10 @@
 `serve` tells, remembers and verifies; it is told where the installation is by its environment (`inside.py`).
 `ask` puts one question to it and prints the answer, a line of JSON; exit status 1 with the reason on stderr.
 
-    python -m tests.deploy.cluster.witness ask '{"do": "prepare", "fault": "kill", "stories": 2, "seed": 1}'
-    python -m tests.deploy.cluster.witness ask '{"do": "begin", "fault": "kill", "results": 1000, "events":
-    20}'
-    python -m tests.deploy.cluster.witness ask '{"do": "end"}'
-    python -m tests.deploy.cluster.witness ask '{"do": "verify"}'
+    ask '{"do": "prepare", "fault": "kill", "stories": 2, "seed": 1}'
+    ask '{"do": "begin", "fault": "kill", "results": 1000, "events": 20}'
+    ask '{"do": "end"}'
+    ask '{"do": "verify"}'
 """
 
 from __future__ import annotations

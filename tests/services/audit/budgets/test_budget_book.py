@@ -16,7 +16,7 @@ from garant.time import HOUR, MINUTE
 from services.sla.figures import budget_scenarios
 from services.sla.figures.budget_causes import group_by_cause, sum_stakes
 from services.sla.projections.promises import caps
-from tests.services.audit.kit.budgets import ServedBudgets, mistyped_target, tight_november
+from tests.services.audit.kit.budgets import ServedBudgets, budgets, mistyped_target, tight_november
 from tests.services.sla.kit.other_terms import promise, subscribed, tiers, uptime
 from tests.services.sla.kit.story import (
     announced,
@@ -29,10 +29,6 @@ from tests.services.sla.kit.story import (
     started,
     state,
 )
-
-
-def budgets(served):
-    return {each.subscription: each for group in served.book.groups() for each in group.budgets()}
 
 
 def served_at(now, terms, *outages, before=()):

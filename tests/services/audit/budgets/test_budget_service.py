@@ -5,9 +5,9 @@ from __future__ import annotations
 from garant.time import DAY, HOUR
 from shared.database import wall_clock
 from tests.kit.waiting import eventually
-from tests.services.audit.replay.test_follow_journal import write_journal
+from tests.services.audit.kit.example_journal import write_journal
 from tests.services.sla.kit.story import Story, observed, started, state
-from tests.services.status.test_service import StatusPage
+from tests.services.status.kit.service import StatusPage
 
 
 def test_a_budget_follows_an_outage_without_further_events(topics, tmp_path):

@@ -20,7 +20,8 @@ from services.sla.projections.engine.sla_projection import SlaProjection
 from services.sla.projections.rules_version import RULES_VERSION
 from shared import calendar
 from shared.security.signatures import sign
-from tests.services.audit.evidence.test_evidence_check import (
+from tests.services.audit.kit.python314_histories import FOLDER, HISTORIES, JournalEntries
+from tests.services.audit.kit.signed_files import (
     KEY,
     OUTAGE,
     check,
@@ -28,7 +29,6 @@ from tests.services.audit.evidence.test_evidence_check import (
     signed_list,
     with_old_event,
 )
-from tests.services.audit.kit.python314_histories import FOLDER, HISTORIES, JournalEntries
 from tests.services.sla.kit.story import (
     Story,
     announced,

@@ -11,8 +11,8 @@ from cli.main import app
 from garant.events import RulesCorrected, Source, SubscriptionCancelled
 from garant.events.codec import encode
 from services.sla.audit.evidence.comparison import compare_files
-from tests.services.audit.evidence.test_evidence import OUTAGE, events_in, file_of
-from tests.services.audit.evidence.test_evidence_check import evidence, read
+from tests.services.audit.kit.evidence import OUTAGE, events_in, file_of
+from tests.services.audit.kit.signed_files import evidence, read
 from tests.services.sla.kit.story import close_month, corrected, november
 
 CANCELLED = SubscriptionCancelled("A-1", "S-1", date(2027, 3, 1), "S-2")

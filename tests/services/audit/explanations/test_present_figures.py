@@ -14,11 +14,11 @@ from services.console.background import credit_explanations
 from services.sla.audit.explain.quick_explanation import explain_from_snapshot
 from services.sla.checkpoints.writer import update_checkpoints
 from tests.services.audit.kit.example_journal import OUTAGE, UPTIME, credits, journal, october_with_outages
-from tests.services.audit.test_capped_and_late_credits import page_of
-from tests.services.sla.checkpoints import test_checkpoints
-from tests.services.sla.checkpoints.test_checkpoints import garant, record
+from tests.services.audit.kit.explanations import page_of
+from tests.services.sla.kit.checkpoints import garant, record, short_intervals
 
-short_intervals = test_checkpoints.short_intervals
+__all__ = ["short_intervals"]
+
 AT = "2026-11-05T08:00:00.000Z"
 END = parse_instant("2026-10-11T06:00:00.000Z")
 CORRECTION = DowntimeCorrected(

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 from datetime import date
 from decimal import Decimal
 
@@ -13,14 +12,14 @@ from garant import events
 from garant.client.status.account_month import AccountMonth
 from garant.errors import NotFound, Unavailable
 from garant.terms import BUILT_IN, Allowances, Cap, CreditTerms, FirstResponseTerms, Termination
-from garant.time import MINUTE, parse_instant
+from garant.time import MINUTE
 from services.sla.figures.account_month import read_account_month
 from services.sla.figures.report_months import tally_account
+from tests.services.audit.kit.months import read, story_of
 from tests.services.audit.kit.replicas import replica_of
 from tests.services.sla.kit import other_terms, support_story
 from tests.services.sla.kit.story import (
     HOUR,
-    Story,
     cancelled,
     close_month,
     corrected,
@@ -36,11 +35,6 @@ from tests.system.oracle.random_exclusions import exclusion_history
 from tests.system.oracle.random_plan_histories import plan_history, plan_support_history
 from tests.system.oracle.random_successor_histories import successor_history
 from tests.system.oracle.random_v4_histories import v4_history
-
-
-def read(story, month="2026-11", account="A-1", now=None):
-    first_day = month and date.fromisoformat(f"{month}-01")
-    return read_account_month(replica_of(story), account, first_day, instant(now or story.now))
 
 
 def test_a_gap_that_is_not_bridged_is_named_in_one_outage():
@@ -243,13 +237,6 @@ def test_nothing_is_answered_before_the_journal_is_read():
     replica.problem = "the journal is still being read"
     with pytest.raises(Unavailable, match="still being read"):
         read_account_month(replica, "A-1", None, 0)
-
-
-def story_of(lines):
-    story = Story()
-    for line in lines:
-        story.at(parse_instant(line["recorded_at"])).record(json.dumps(line["event"]).encode())
-    return story
 
 
 @pytest.mark.slow

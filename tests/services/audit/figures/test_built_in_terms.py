@@ -13,23 +13,9 @@ from garant.terms import BUILT_IN
 from services.sla.checkpoints.contents import credit_state
 from services.sla.figures.budgets import read_account_budgets
 from services.sla.figures.report_months import tally_account
-from tests.services.audit.figures.test_account_month import read
+from tests.services.audit.kit.months import DECEMBER, NOVEMBER, moved_in, read
 from tests.services.audit.kit.replicas import replica_of
-from tests.services.sla.kit.story import HOUR, Story, close_month, instant, observed, started
-from tests.services.sla.kit.support_story import opened
-
-NOVEMBER, DECEMBER = date(2026, 11, 1), date(2026, 12, 1)
-
-
-def moved_in(applied, effective_on=DECEMBER):
-    """November has an outage and an unanswered ticket. Then the first terms come, without a quota."""
-    story = Story().at("2026-11-01 00:00")
-    story.record(started(starts_on="2026-11-01", price="15000.00"))
-    story.at("2026-11-02 09:00").record(opened("2026-11-02 09:00"))
-    story.observe("2026-11-01 00:00", "2026-12-01 00:00", ("2026-11-10 10:00", "2026-11-10 16:00"))
-    close_month(story)
-    story.record(terms_event("own", effective_on, False, replace(BUILT_IN, quota=None), applied))
-    return story
+from tests.services.sla.kit.story import HOUR, instant, observed
 
 
 def test_a_month_before_the_first_terms_has_its_outages_and_no_promise():

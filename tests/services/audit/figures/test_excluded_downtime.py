@@ -9,11 +9,11 @@ from garant import events
 from garant.events.terms import terms_event
 from garant.time import HOUR
 from services.sla.figures.budgets import budget_of
-from tests.services.audit.figures.test_account_month import read
 from tests.services.audit.kit.budgets import ServedBudgets, tight_november
 from tests.services.audit.kit.exclusions import CAUSE, excluded, withdrawn
+from tests.services.audit.kit.months import read
+from tests.services.sla.kit.late_facts import BY_REQUESTS, OUTAGE, TERMS, begun, finish
 from tests.services.sla.kit.story import announced, close_month, instant, november, observed, started, state
-from tests.services.sla.late_facts.test_late_facts import BY_REQUESTS, OUTAGE, TERMS, begun, finish
 
 
 def cost_of(month):

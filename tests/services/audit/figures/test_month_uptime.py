@@ -10,8 +10,8 @@ from garant.terms import Claim, CreditTerms
 from garant.time import MINUTE, Instant
 from services.sla.figures.account_month import subscription_month
 from shared.figures.month_wording import word_awaited_usage
-from tests.services.audit.figures.test_account_month import read, story_of
 from tests.services.audit.kit.exclusions import excluded
+from tests.services.audit.kit.months import read, story_of
 from tests.services.sla.kit.other_terms import promise, run_targets, uptime
 from tests.services.sla.kit.story import lasting, months
 from tests.system.oracle.random_v5_histories import v5_history

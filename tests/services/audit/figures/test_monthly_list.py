@@ -8,8 +8,8 @@ from services.sla.audit.evidence.signed_files import SignedFile
 from services.sla.figures.monthly_list import list_month
 from tests.services.audit.kit.exclusions import excluded, withdrawn
 from tests.services.audit.kit.reported_story import strict_november
+from tests.services.sla.kit.late_facts import OUTAGE, begun, finish
 from tests.services.sla.kit.story import corrected
-from tests.services.sla.late_facts.test_late_facts import OUTAGE, begun, finish
 
 
 def test_the_signed_list_has_late_credits_and_names_only_a_right_that_exists():

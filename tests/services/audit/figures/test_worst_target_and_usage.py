@@ -24,37 +24,17 @@ from services.status.unconfirmed.credits import rest_on_monitors
 from services.status.unconfirmed.downtime import ReportedSpan
 from services.status.unconfirmed.reviews import review_month, without_doubts
 from shared.requests.status.locations import CreditTotal
-from tests.services.audit.budgets.test_budget_book import budgets
-from tests.services.audit.kit.budgets import ServedBudgets, charged
-from tests.services.sla.kit.other_terms import promise, subscribed, tiers, uptime
-from tests.services.sla.kit.story import changed, corrected, instant, observed, started, state
-from tests.services.status.impact.test_cost import cost_of, outage
+from tests.services.audit.kit.budgets import budgets, charged
+from tests.services.audit.kit.months import NOW, TIERS, close, two_outages
+from tests.services.sla.kit.story import changed, corrected, started, state
+from tests.services.status.kit.incidents import cost_of, outage
 
-APP_FELL, NOW = instant("2026-11-03 10:00"), instant("2026-11-20 12:00")
 ALLOWED_MS = 2_592_000
-TIERS = tiers(("99.9", "10"), ("99", "25"))
-
-
-def two_outages(app_minutes, db_minutes, credit=TIERS, price="3000.00", **sections):
-    """The outage of "app" is over, and "db" is still down."""
-    terms = promise(uptime(targets="worst", credit=credit), **sections)
-    story = subscribed(terms, targets=("app", "db"), price=price)
-    story.record(state(story.now, "up", "db"))
-    story.observe(story.now, NOW, (APP_FELL, APP_FELL + app_minutes * MINUTE))
-    story.record(state(NOW - db_minutes * MINUTE, "down", "db"), observed(NOW, "db"))
-    return ServedBudgets(story)
 
 
 def accrued(served):
     served.api.include_router(expected_credit_routes(served.replica, lambda: served.story.now))
     return [each["amount"] for each in TestClient(served.api).get("/expected-credits").json()]
-
-
-def close(served):
-    served.story.record(state(NOW, "up", "db"))
-    served.story.at(end := "2026-12-01 00:00").record(observed(end), observed(end, "db"))
-    served.story.pass_time("2026-12-01 06:00")
-    served.catch_up()
 
 
 def november_report(served, store):

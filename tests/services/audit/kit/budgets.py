@@ -73,3 +73,7 @@ def mistyped_target():
     story.record(started(targets=["app", "apq"]))
     story.observe("2026-11-01 00:00", "2026-11-20 12:00", ("2026-11-03 10:00", "2026-11-03 10:02"))
     return story
+
+
+def budgets(served):
+    return {each.subscription: each for group in served.book.groups() for each in group.budgets()}

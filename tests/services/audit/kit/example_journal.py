@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Iterator, Sequence
 from datetime import date
 from decimal import Decimal
 
-from msgspec import Raw
+from msgspec import Raw, Struct
 from msgspec.structs import replace
 
 from garant.events import (
@@ -32,6 +32,8 @@ from services.sla.checkpoints.credit_revisions import CreditRevision, replay_rec
 from services.sla.projections.engine.history import History
 from services.sla.projections.engine.sla_projection import SlaProjection
 from shared.kafka.blocking_reader import Record
+from shared.topics import JOURNAL
+from tests.kit.ordered_producer import ordered_producer
 
 OUTAGE = "S-1/outage/2026-10-10T00:00:00.000Z"
 UPTIME = "S-1/uptime/2026-10"
@@ -113,3 +115,27 @@ def explanation(history: Recorded, credit: str = OUTAGE) -> Explanation:
     records = journal(history)
     revisions = credits(records)[credit]
     return explain_credit(revisions, replay_records(records, revisions))
+
+
+Publish = Callable[..., str]
+
+
+class JournalInMemory(Struct):
+    """A journal with these entries, partition by partition."""
+
+    partitions: list[list[bytes]]
+
+    def partition_sizes(self) -> dict[int, int]:
+        return {partition: len(entries) for partition, entries in enumerate(self.partitions)}
+
+    def read_partition(self, partition: int, start: int = 0) -> Iterator[Record]:
+        for offset, entry in enumerate(self.partitions[partition]):
+            if offset >= start:
+                yield Record(partition, offset, 0, None, entry, {})
+
+
+def write_journal(kafka, entries):
+    producer = ordered_producer(kafka.bootstrap)
+    for entry in entries:
+        producer.send(kafka.topic(JOURNAL), entry, partition=0).get(60)
+    producer.close()

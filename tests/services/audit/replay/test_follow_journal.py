@@ -20,9 +20,9 @@ from services.sla.runtime.state_store import StateStore
 from services.status.figures.follow_journal import follow_journal
 from shared.database import wall_clock
 from shared.kafka.publish import service_broker
-from shared.topics import JOURNAL, SLA_STATE
-from tests.kit.ordered_producer import ordered_producer
+from shared.topics import SLA_STATE
 from tests.kit.waiting import until
+from tests.services.audit.kit.example_journal import write_journal
 from tests.services.sla.kit.story import Story, changed, november, started
 
 
@@ -30,13 +30,6 @@ def story_with(*accounts):
     story = Story().at("2026-11-01 00:00")
     story.record(*(started(account, account) for account in accounts))
     return story
-
-
-def write_journal(kafka, entries):
-    producer = ordered_producer(kafka.bootstrap)
-    for entry in entries:
-        producer.send(kafka.topic(JOURNAL), entry, partition=0).get(60)
-    producer.close()
 
 
 async def save_snapshot(kafka, story):

@@ -11,28 +11,13 @@ from collections.abc import Iterator
 from functools import partial
 
 import pytest
-from msgspec import Struct
 
 from cli.audit.replay import PartitionOutput
 from services.sla.audit.partition_replay import replay_partitions
 from services.sla.audit.worker_processes import ProcessKilled, run_tasks
 from services.sla.projections.engine.sla_projection import JournalCorrupted
-from shared.kafka.blocking_reader import Record
+from tests.services.audit.kit.example_journal import JournalInMemory
 from tests.services.sla.kit.story import Story, close_month, corrected, november
-
-
-class JournalInMemory(Struct):
-    """A journal with these entries, partition by partition."""
-
-    partitions: list[list[bytes]]
-
-    def partition_sizes(self) -> dict[int, int]:
-        return {partition: len(entries) for partition, entries in enumerate(self.partitions)}
-
-    def read_partition(self, partition: int, start: int = 0) -> Iterator[Record]:
-        for offset, entry in enumerate(self.partitions[partition]):
-            if offset >= start:
-                yield Record(partition, offset, 0, None, entry, {})
 
 
 def month_with_outage(day: int) -> Story:

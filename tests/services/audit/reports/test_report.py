@@ -24,6 +24,7 @@ from services.sla.projections.measures.subscriptions import daily_rate
 from shared import calendar
 from tests.services.audit.kit.reported_story import Reported
 from tests.services.sla.kit import other_terms
+from tests.services.sla.kit.random_histories import lines_of
 from tests.services.sla.kit.story import (
     Story,
     cancelled,
@@ -35,7 +36,6 @@ from tests.services.sla.kit.story import (
     terms_with,
 )
 from tests.services.sla.kit.support_story import answered, logged, opened, subscribed, withdrawn
-from tests.services.sla.projections.engine.test_sla_properties import lines_of
 from tests.system.oracle.random_corrected_histories import corrected_history
 from tests.system.oracle.random_histories import history
 from tests.system.oracle.random_plan_histories import plan_history, plan_support_history

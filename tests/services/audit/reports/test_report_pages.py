@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import csv
-import io
 import json
 import os
 import re
@@ -24,13 +22,12 @@ from services.console.screens.reports.chart_layout import Column, lay_out_chart
 from services.status.figures.report_api import report_routes
 from tests.kit.databases import SetClock
 from tests.services.audit.kit.reported_story import Reported, strict_november
+from tests.services.audit.kit.reports import NAME, rows_of
 from tests.services.billing.kit.basics import Billing, billing_database
 from tests.services.console.kit.console import new_console, sign_in
 from tests.services.sla.kit.story import Story, close_month, november, started
 from tests.services.sla.kit.support_story import answered, logged, opened, subscribed
 from tests.services.status.kit.served_routes import serve_status
-
-NAME = '=Bäckerei "<b>"; Co, AG'
 
 
 @pytest.fixture(scope="module")
@@ -77,11 +74,6 @@ def run(*arguments):
 
 def listed(page):
     return re.findall(r'<tr id="customer-([^"]+)"', page)
-
-
-def rows_of(data, delimiter=","):
-    assert data.startswith(b"\xef\xbb\xbf")
-    return list(csv.DictReader(io.StringIO(data.decode("utf-8-sig")), delimiter=delimiter))
 
 
 def test_the_screen_lists_customers_by_need_in_pages_and_finds_them_by_name(services, console):

@@ -2,44 +2,26 @@
 
 from __future__ import annotations
 
-from datetime import date
-
 import pytest
 from fastapi import FastAPI
 from fastapi.testclient import TestClient
 from msgspec.structs import replace
 
 from garant.errors import NotFound
-from garant.events import terms_event
 from garant.terms import BUILT_IN, BUILT_IN_VERSION, Claim, CreditTerms
 from services.billing.credits.holds.store import review_built_in_credits
 from services.billing.credits.holds.unpromised import find_hidden_credits
 from services.billing.portal_api import portal_routes
 from services.billing.subscriptions.quota_warnings import list_warnings, store_warning
 from tests.cli.kit.commands import garant, refusal
-from tests.kit.stored_terms import store_terms
-from tests.services.billing.credits.test_unmeasured_credits import CREDIT, consume
 from tests.services.billing.kit.basics import ON_BOTH, RULES, lines, quota_warning
+from tests.services.billing.kit.credits_only import approved, program  # noqa: F401
 from tests.services.billing.kit.goodwill import give_goodwill
+from tests.services.billing.kit.missed_months import CREDIT, consume
 from tests.services.billing.kit.statement_services import statement_services
-from tests.services.billing.statements.test_statements import OUTAGE, close_november, read
-from tests.services.billing.transfers.test_credits_only import approved, program  # noqa: F401
-from tests.services.sla.kit.story import changed, close_month, november, started
-
-NOVEMBER, DECEMBER = date(2026, 11, 1), date(2026, 12, 1)
-
-
-def answer(billing, applied=False, effective_on=DECEMBER, terms=BUILT_IN):
-    store_terms(billing.engine, terms, "own", effective_on, built_in_applied=applied)
-    review_built_in_credits(billing.engine, billing.clock)
-    return terms_event("own", effective_on, False, terms, applied)
-
-
-def miss_november(billing):
-    story = november(OUTAGE)
-    close_month(story)
-    consume(billing, story.emitted)
-    return story
+from tests.services.billing.kit.statements import OUTAGE, close_november, read
+from tests.services.billing.kit.unchosen_terms import DECEMBER, NOVEMBER, answer, miss_november
+from tests.services.sla.kit.story import changed, started
 
 
 @ON_BOTH

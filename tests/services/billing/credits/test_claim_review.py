@@ -1,12 +1,10 @@
 """With GARANT_BILLING_REVIEW_CLAIMS, a claimed credit is held until staff approve the claim."""
 
 from datetime import date
-from types import SimpleNamespace
 
 import pytest
 from msgspec.structs import replace
 
-from cli.audit.checks.billing_credits import compare_billing_credits
 from garant.time import DAY
 from services.billing.credits.claims.store import Claim, list_claims, record_claim
 from services.billing.credits.holds.decisions import decide_declines
@@ -16,8 +14,9 @@ from services.billing.credits.search import read_credit
 from services.billing.tables import claim_holds, unconfirmed_credits
 from shared.database import write_transaction
 from tests.services.billing.kit.basics import CREDIT, ON_BOTH, RULES, credit, lines
+from tests.services.billing.kit.credits_only import approved
+from tests.services.billing.kit.findings import differences
 from tests.services.billing.kit.restores import Restorable
-from tests.services.billing.transfers.test_credits_only import approved
 
 TODAY = {"until": "2026-01-15"}
 
@@ -39,11 +38,6 @@ def reviews(billing):
     held = billing.held()
     assert all(billing.read(read_credit, one.credit)[0].review == one.review for one in held)
     return [one.review for one in held]
-
-
-def differences(billing):
-    nothing_published = SimpleNamespace(read_topic=lambda _: (), archived_at=None)
-    return compare_billing_credits(nothing_published, billing.engine, 0).differences
 
 
 @ON_BOTH

@@ -26,10 +26,10 @@ from services.sla.audit.credit_preview import CreditChange, CreditPreview, previ
 from tests.cli.kit.commands import garant, garant_json
 from tests.kit.databases import SetClock
 from tests.services.billing.kit.basics import CREDIT, ON_BOTH, RULES, credit, lines
+from tests.services.billing.kit.connectors import spreadsheet, transfer  # noqa: F401
+from tests.services.billing.kit.credits_only import LOW, approved, program  # noqa: F401
 from tests.services.billing.kit.released_database import upgraded_billing
 from tests.services.billing.kit.restores import Restorable
-from tests.services.billing.transfers.test_connectors import spreadsheet, transfer  # noqa: F401
-from tests.services.billing.transfers.test_credits_only import LOW, approved, program  # noqa: F401
 from tests.services.sla.kit.other_terms import promise, run_november
 from tests.services.sla.kit.story import changed, granted, lasting
 

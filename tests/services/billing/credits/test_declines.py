@@ -3,12 +3,10 @@
 import random
 from contextlib import suppress
 from datetime import date
-from types import SimpleNamespace
 from typing import get_args
 
 import pytest
 
-from cli.audit.checks.billing_credits import compare_billing_credits
 from garant.choices import CreditStatus
 from garant.errors import InvalidRequest
 from garant.events import CreditDecision
@@ -21,7 +19,7 @@ from services.billing.credits.claims.store import Claim, record_claim
 from services.billing.credits.events import publish_approved
 from services.billing.credits.holds.evidence import read_credit_reviews
 from services.billing.credits.ledger import ReceivedCredit, book_credits
-from services.billing.credits.search import find_credits, read_credit
+from services.billing.credits.search import find_credits
 from services.billing.credits.write_offs.declines import book_decline
 from services.billing.invoices.settlements import settle_credit
 from services.billing.invoices.write_offs import write_off_credits
@@ -30,15 +28,11 @@ from services.billing.tables import EVENT_OUTBOX, credit_reviews
 from shared.calendar import local_date
 from shared.database import write_transaction
 from tests.kit.effort import tries
-from tests.services.billing.credits.test_write_offs import LOST
 from tests.services.billing.kit.basics import CREDIT, ON_BOTH, RULES, book, credit, lines
-from tests.services.billing.kit.restores import Restorable
-from tests.services.billing.restore.test_restore_transfers import AMOUNT, DOCUMENT, Bookkeeping
-from tests.services.billing.transfers.test_credits_only import approved
-
-
-def balance(billing):
-    return billing.read(read_credit, CREDIT)[0]
+from tests.services.billing.kit.credits_only import approved
+from tests.services.billing.kit.findings import balance, findings
+from tests.services.billing.kit.restores import AMOUNT, DOCUMENT, Bookkeeping, Restorable
+from tests.services.billing.kit.write_offs import LOST
 
 
 def state(billing):
@@ -51,11 +45,6 @@ def revise(billing, total, **conditions):
     one = balance(billing)
     amounts = {"amount": format_amount(total - one.granted), "total": format_amount(total)}
     return billing.book(credit(**amounts, revision=len(one.revisions) + 1, **conditions))
-
-
-def findings(billing):
-    nothing_published = SimpleNamespace(read_topic=lambda _: [], archived_at=None)
-    return [one.kind for one in compare_billing_credits(nothing_published, billing.engine, 0).differences]
 
 
 @ON_BOTH

@@ -6,45 +6,30 @@ from __future__ import annotations
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from sqlalchemy import event, insert
+from sqlalchemy import event
 
-from garant.money import format_amount
 from garant.time import DAY, parse_instant
-from services.billing.app import issue_and_update_gauges
 from services.billing.conditions import find_conditions
 from services.billing.credits.balances import CreditBalance
 from services.billing.credits.claims.store import Claim, list_claims, record_claim
 from services.billing.credits.write_offs.amounts import InvoiceRoom, add_owed
 from services.billing.invoices.store import read_document
-from services.billing.tables import ledger_entries, write_offs
-from shared.database import write_transaction
-from tests.services.billing.credits.test_write_offs import LOST, OTHER, issue_on, write_off
 from tests.services.billing.kit.basics import CREDIT, ON_BOTH, credit
+from tests.services.billing.kit.connectors import ACCEPTED, spreadsheet, transfer, webhook  # noqa: F401
+from tests.services.billing.kit.credits_only import CREDITS_ONLY, LOW
 from tests.services.billing.kit.restores import Restorable
-from tests.services.billing.kit.seller import close_month, move_to, rules_with_seller
-from tests.services.billing.transfers.test_connectors import ACCEPTED, spreadsheet, transfer, webhook  # noqa: F401
-from tests.services.billing.transfers.test_credits_only import CREDITS_ONLY, LOW
+from tests.services.billing.kit.seller import move_to, rules_with_seller
+from tests.services.billing.kit.write_offs import (
+    LOST,
+    OTHER,
+    issue_on,
+    refunds,
+    rules,
+    write_off,
+    write_off_as_release_0_4,
+)
 
-
-@pytest.fixture
-def rules(billing, tmp_path):
-    """The invoicing rules, with the leaver invoiced for all months but the last."""
-    rules = rules_with_seller(tmp_path)
-    move_to(billing, "CH", language="en")
-    billing.start(term="month", price="100.00", starts_on="2025-10-01")
-    billing.cancel("2026-01-01")
-    issue_on(billing, "2025-10-01", rules)
-    issue_on(billing, "2025-11-01", rules)
-    close_month(billing, "2025-12")
-    return rules
-
-
-def refunds(billing, rules):
-    """Runs a round of the service a day later, and returns the lines of its credit notes."""
-    billing.clock.now += DAY
-    numbers = issue_and_update_gauges(billing.engine, rules, billing.clock)
-    documents = [billing.read(read_document, number) for number in numbers]
-    return [format_amount(line.amount) for document in documents for line in document.lines]
+__all__ = ["rules"]
 
 
 @given(
@@ -235,22 +220,6 @@ def test_an_invoice_says_that_what_carries_over_can_lapse(billing, tmp_path, ter
     (invoice,) = issue_on(billing, "2025-12-01", rules_with_seller(tmp_path))
     notes = " ".join(billing.read(read_document, invoice.number).notes)
     assert ("lapses when your subscription ends" in notes) == warns
-
-
-def write_off_as_release_0_4(billing, hundredths):
-    entry = insert(ledger_entries).values(
-        **{"account": "A-1", "subscription": "S-1", "credit": CREDIT, "cause": "uptime", "period": "2025-11"},
-        kind="settlement",
-        amount=-hundredths,
-        currency="CHF",
-        booked_at=billing.clock(),
-        settlement_key="write-off/1",
-        note="forfeited at the end of the subscription",
-        purpose="earlier-forfeit",
-    )
-    with write_transaction(billing.engine) as connection:
-        sequence = connection.scalar(entry.returning(ledger_entries.c.sequence))
-        connection.execute(insert(write_offs).values(entry=sequence))
 
 
 @ON_BOTH

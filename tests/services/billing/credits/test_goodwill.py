@@ -22,11 +22,10 @@ from services.billing.gauges import read_ledger_figures
 from services.billing.invoices.credit_notes import issue_credit_notes
 from services.billing.invoices.write_offs import write_off_credits
 from services.billing.restore.database import book_lost_credits
-from tests.services.billing.credits.test_write_offs import LOST
 from tests.services.billing.kit.basics import CREDIT, ON_BOTH, RULES, Billing, credit, lines
-from tests.services.billing.kit.restores import Restorable
-from tests.services.billing.restore.test_restore import end_in_june
-from tests.services.billing.transfers.test_connectors import Spreadsheet, transfer
+from tests.services.billing.kit.connectors import Spreadsheet, transfer
+from tests.services.billing.kit.restores import Restorable, end_in_june
+from tests.services.billing.kit.write_offs import LOST
 
 LIMITS = CreditLimits(Amount(5_000), None, RULES.zone)
 REQUEST = {"goodwill": "G-1", "subscriptions": ["S-1"], "amount": "20", "reason": "Sorry", "author": "anna"}

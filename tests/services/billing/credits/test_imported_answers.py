@@ -14,8 +14,11 @@ from services.billing.statements.credits import list_credits
 from services.billing.tables import sent_statements
 from shared.database import write_transaction
 from tests.cli.kit.commands import garant
-from tests.services.billing.credits.test_claim_review import differences
-from tests.services.billing.credits.test_imported_credits import (
+from tests.services.billing.kit.basics import ON_BOTH, credit, lines
+from tests.services.billing.kit.credits_only import approved, program  # noqa: F401
+from tests.services.billing.kit.customer_emails import post as post
+from tests.services.billing.kit.findings import differences
+from tests.services.billing.kit.imported_credits import (
     CLAIMS,
     MONTH,
     SECOND,
@@ -25,13 +28,10 @@ from tests.services.billing.credits.test_imported_credits import (
     history,
     mark_paid,
 )
-from tests.services.billing.credits.test_imported_credits import vendor as vendor
-from tests.services.billing.credits.test_terms_choice import PAID, keep, start_unchosen
-from tests.services.billing.credits.test_terms_choice import choice as choice
-from tests.services.billing.credits.test_unmeasured_credits import CREDIT
-from tests.services.billing.kit.basics import ON_BOTH, credit, lines
-from tests.services.billing.statements.test_customer_emails import post as post
-from tests.services.billing.transfers.test_credits_only import approved, program  # noqa: F401
+from tests.services.billing.kit.imported_credits import vendor as vendor
+from tests.services.billing.kit.missed_months import CREDIT
+from tests.services.billing.kit.unchosen_terms import PAID, keep, start_unchosen
+from tests.services.billing.kit.unchosen_terms import choice as choice
 from tests.services.sla.kit.story import instant
 
 WITH_GAPS = history(("2026-11-02 00:00", "2026-11-02 03:00"), until="2026-11-05 00:00")

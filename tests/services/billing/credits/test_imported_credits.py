@@ -6,46 +6,43 @@ A day of the subscription costs CHF 100, and an import in January 2027 covers No
 from datetime import date
 
 import pytest
-from msgspec.structs import replace
 
 from cli.outages.credit_report import print_credits
-from garant.events import Credit, CreditApproved, MonthClosed
-from garant.events.codec import encode
-from garant.terms import BUILT_IN, Claim, CreditTerms
+from garant.events import Credit
 from services.billing.credits.api.limit_preview import limit_preview_routes
 from services.billing.credits.holds.imported import mark_imported
-from services.billing.credits.holds.store import store_closed_months
-from services.billing.credits.ledger import ReceivedCredit, book_credits, read_entries
+from services.billing.credits.ledger import read_entries
 from services.billing.statements.credits import list_credits
 from services.sla.audit.credit_preview import preview_partition
 from services.sla.runtime import imported_credits
 from services.sla.runtime.imported_credits import find_imported
 from shared.database import write_transaction
-from shared.kafka.blocking_reader import Record
-from shared.kafka.cloudevents import IMPORTED
 from shared.kafka.publish import publish_events
 from tests.cli.kit.commands import garant, refusal
-from tests.services.billing.credits.test_claim_review import differences
 from tests.services.billing.kit.basics import ON_BOTH, credit, lines
-from tests.services.billing.kit.restores import Restorable
+from tests.services.billing.kit.credits_only import program  # noqa: F401
+from tests.services.billing.kit.customer_emails import post as post
+from tests.services.billing.kit.findings import differences
+from tests.services.billing.kit.imported_credits import (
+    BLIP,
+    CLAIMS,
+    LONG,
+    MONTH,
+    NOW,
+    SECOND,
+    SHORT,
+    TERMS,
+    Vendor,
+    history,
+    mark_paid,
+    vendor,
+)
 from tests.services.billing.kit.service import run_service, wait_for
-from tests.services.billing.statements.test_customer_emails import post as post
-from tests.services.billing.transfers.test_credits_only import program  # noqa: F401
-from tests.services.sla.kit.other_terms import promise, publish, subscribed
+from tests.services.sla.kit.other_terms import publish, subscribed
 from tests.services.sla.kit.service import published, sla_service
-from tests.services.sla.kit.story import corrected, in_batch, instant, observed, started, state
+from tests.services.sla.kit.story import corrected, instant, observed, started, state
 
-TERMS = replace(BUILT_IN, quota=None)
-CLAIMS = promise(BUILT_IN.uptime, outage=BUILT_IN.outage, credits=CreditTerms(claim=Claim(60)))
-NOW, MONTH = "2027-01-10 12:00", "S-1/uptime/2026-11"
-SHORT, LONG = ("2026-11-10 00:00", "2026-11-10 10:00"), ("2026-11-20 00:00", "2026-11-21 06:00")
-BLIP, SECOND = ("2026-11-03 00:00", "2026-11-03 00:05"), ("2026-11-12 00:00", "2026-11-12 20:00")
-
-
-def history(*outages, until="2026-12-01 00:00", at=NOW):
-    """The corrections of an import that covers November up to `until`."""
-    downs = [corrected(*one, "down", at) for one in outages]
-    return in_batch(corrected("2026-11-01 00:00", until, "up", at), *downs, name=f"B-{len(outages)}")
+__all__ = ["vendor"]
 
 
 def imported(story, emitted):
@@ -104,49 +101,6 @@ def test_the_preview_counts_expired_credits_apart(capsys, now, text):
     shown = capsys.readouterr().out
     assert f"Total: CHF +100.00, {text}" in shown
     assert ("Credits from imported history: 1." in shown) == (now == NOW)
-
-
-class Vendor(Restorable):
-    """Books what the SLA service would publish for a story."""
-
-    def __init__(self, billing, terms=TERMS):
-        super().__init__(billing.engine, billing.clock)
-        self.story = subscribed(terms)
-        self.story.pass_time(NOW)
-        self.clock.now = self.story.now
-
-    def record(self, *events):
-        self.clock.now += 1_000
-        emitted = self.story.record(*events)
-        marked = list(find_imported(self.story.projection.history, emitted))
-        for one in (each for each in emitted if isinstance(each, Credit)):
-            headers = {IMPORTED: "true"} if one in marked else {}
-            self.records.append(Record(0, len(self.records), self.clock(), None, encode(one), headers))
-            received = ReceivedCredit(one, encode(one), "test", is_imported=bool(headers))
-            book_credits(self.engine, [received], self.clock, self.limits)
-        months = [one for one in emitted if isinstance(one, MonthClosed)]
-        store_closed_months(self.engine, months, "sla.credits/0", -1, self.clock)
-        self.clock.now += 1_000
-
-    def state(self):
-        """What is held, what is open, and the amounts that `billing.credits` has approved."""
-        approved = [one.event.amount for one in self.published() if isinstance(one.event, CreditApproved)]
-        return self.held_amounts(), self.open_amounts(), approved
-
-
-@pytest.fixture
-def vendor(billing, kind):
-    vendor = Vendor(billing)
-    vendor.start(price="3000.00", term="month", starts_on="2026-11-01")
-    if kind == "sqlite":
-        vendor.dump()
-    vendor.record(*history(SHORT))
-    return vendor
-
-
-def mark_paid(http, key="K-1"):
-    unpaid = {one["credit"]: one["unpaid"] for one in http.get("/paid-before").json()["credits"]}
-    assert http.post("/paid-before", json={"settlement": key, "credits": unpaid}).json()["skipped"] == {}
 
 
 @ON_BOTH

@@ -3,70 +3,29 @@ a late response earns 60, a missed month 300, and the cap is 240."""
 
 import json
 import re
-from decimal import Decimal
 
 import pytest
 from msgspec.structs import replace
 
 from cli.audit.checks.billing_credits import _compare_approvals
 from garant.errors import InvalidRequest
-from garant.events.codec import decode_emitted_event
-from garant.terms import Cap, Claim, CreditTerms, LateCredit, RepeatedMisses
+from garant.terms import Claim, RepeatedMisses
 from services.billing.credits.ledger import read_entries
 from services.billing.invoices.documents.pdf import render_factur_x
 from shared.terms.credit_periods import split_credit_id
-from tests.services.billing.credits.test_unmeasured_credits import CREDIT, TIERS, TWO_HOURS, consume
 from tests.services.billing.kit.basics import ON_BOTH, lines
+from tests.services.billing.kit.capped_credits import TEXTS, by_amount, capped_terms, late, november
+from tests.services.billing.kit.connectors import ACCEPTED, spreadsheet, transfer, webhook  # noqa: F401
+from tests.services.billing.kit.credits_only import approved, events
+from tests.services.billing.kit.missed_months import CREDIT, consume
 from tests.services.billing.kit.released_database import upgraded_billing
 from tests.services.billing.kit.restores import Restorable
 from tests.services.billing.kit.seller import issue_credit_note, move_to, rules_with_seller, taxed
-from tests.services.billing.transfers.test_connectors import ACCEPTED, spreadsheet, transfer, webhook  # noqa: F401
-from tests.services.billing.transfers.test_credits_only import approved, events
-from tests.services.sla.kit.other_terms import promise, run_november, uptime
-from tests.services.sla.kit.story import corrected, granted, instant, lasting
-from tests.services.sla.kit.support_story import answered, hours, opened
+from tests.services.sla.kit.other_terms import run_november
+from tests.services.sla.kit.story import corrected, granted, lasting
+from tests.services.sla.kit.support_story import answered
 
 LATE = "S-1/response/T-1"
-TEXTS = {
-    60: "Credit: late response to ticket T-1 (2 % of the monthly fee)",
-    180: "Credit: uptime in November 2026 (99.722 % instead of 99.9 %: capped at CHF 240.00 for the month, "
-    "less CHF 60.00 of earlier credits)",
-}
-"""By their amounts, the credits of a November with the late ticket T-1."""
-
-
-def capped_terms(claim=None, after=None, **fields):
-    return promise(
-        uptime(credit=TIERS, **fields),
-        support=hours(late_credit=LateCredit(Decimal(2), after=after)),
-        credits=CreditTerms(claim=claim, caps=(Cap("period", Decimal(8)),)),
-    )
-
-
-def late(*tickets):
-    """The events of tickets that are all due on 27 November at 16:00."""
-    return [
-        event
-        for one in tickets
-        for event in (opened("2026-11-27 15:00", ticket=one), answered("2026-11-27 16:30", one))
-    ]
-
-
-def by_amount(pairs):
-    """Pairs of an amount and a text, in the form of `TEXTS`."""
-    return {Decimal(amount): " ".join(text.split()) for amount, text in pairs}
-
-
-def november(billing, terms, *tickets, account="A-1", subscription="S-1"):
-    billing.clock.now = instant("2026-12-02 09:00")
-    billing.start(
-        subscription, account=account, term="month", price="3000.00", starts_on="2026-11-01", language="en"
-    )
-    story = run_november(terms, TWO_HOURS)
-    story.record(*late(*tickets))
-    texts = (one.decode().replace("A-1", account).replace("S-1", subscription) for one in story.emitted_bytes)
-    consume(billing, [decode_emitted_event(one.encode()) for one in texts])
-    return story
 
 
 @pytest.mark.parametrize(

@@ -20,7 +20,7 @@ from shared.database import migrate, open_engine, read_transaction, write_transa
 from shared.database.schema import apply_migrations
 from tests.kit.databases import empty_url
 from tests.services.billing.kit.basics import CREDIT, ON_BOTH, RULES, credit
-from tests.services.billing.test_credits_add_up import SUBSCRIPTIONS, History
+from tests.services.billing.kit.random_credits import SUBSCRIPTIONS, History
 from tests.system.upgrade.releases import load_dump, unpack_database
 
 FIELDS = ("purpose", "credit_note", "declined_revision", "document_date")

@@ -16,22 +16,22 @@ from garant.events.origin import ORIGIN
 from garant.money import Amount
 from garant.terms import BUILT_IN, Cap, CreditTerms
 from services.billing import consumer
-from services.billing.credits.holds.store import store_published_histories
 from services.billing.credits.ledger import ReceivedCredit, book_credits
 from services.billing.subscriptions.mismatches import list_mismatches, read_published_histories
-from services.billing.subscriptions.published import HistoryCollector, store_published
+from services.billing.subscriptions.published import store_published
 from services.billing.subscriptions.store import read_events, record_event
 from services.billing.tables import EVENT_OUTBOX
 from shared.kafka.blocking_reader import Record, read_topic
 from shared.topics import BILLING_CREDITS, CREDITS, SUBSCRIPTION_EVENTS
 from tests.kit import librdkafka
 from tests.kit.stored_terms import store_terms
-from tests.services.billing.credits.test_unmeasured_credits import CREDIT, TERMS, TIERS, consume
 from tests.services.billing.kit import basics
 from tests.services.billing.kit.basics import ON_BOTH
+from tests.services.billing.kit.credits_only import approved
+from tests.services.billing.kit.findings import compare
+from tests.services.billing.kit.missed_months import CREDIT, TERMS, TIERS, consume
+from tests.services.billing.kit.service import publish as publish_records
 from tests.services.billing.kit.service import run_service, wait_for
-from tests.services.billing.test_service import publish as publish_records
-from tests.services.billing.transfers.test_credits_only import approved
 from tests.services.sla.kit.other_terms import promise, run_quarter, subscribed, uptime
 from tests.services.sla.kit.story import HOUR, cancelled, changed, granted, lasting, started
 
@@ -51,11 +51,6 @@ EVERY_KIND = pytest.mark.parametrize(
     [(TERMS, 2), (promise(), 2), (BUILT_IN, 5), (BUILT_IN, 30), (capped("period", 5), 2)],
     ids=["tiers", "exact", "days", "outage", "cap"],
 )
-
-
-def compare(billing, records):
-    histories = HistoryCollector(billing.engine).add(records)
-    store_published_histories(billing.engine, histories, billing.clock, are_all=True)
 
 
 class Vendor:

@@ -10,10 +10,10 @@ from services.billing.credits.ledger import read_entries
 from services.billing.transfers.jobs import plan_transfers
 from services.billing.transfers.store import count_to_deduct
 from tests.cli.kit.commands import garant, run
-from tests.services.billing.credits.test_claim_review import differences
 from tests.services.billing.kit.basics import ON_BOTH, RULES, credit, lines
+from tests.services.billing.kit.credits_only import program  # noqa: F401
+from tests.services.billing.kit.findings import differences
 from tests.services.billing.kit.restores import Restorable
-from tests.services.billing.transfers.test_credits_only import program  # noqa: F401
 
 OPEN, HELD, EXPIRED, CLAIMABLE, LATER = (f"S-1/uptime/2025-{month:02}" for month in range(7, 12))
 UNPAID = {OPEN: "10.00", HELD: "20000.00", EXPIRED: "30.00", CLAIMABLE: "40.00"}

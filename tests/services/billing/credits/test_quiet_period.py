@@ -17,12 +17,11 @@ from services.billing.runtime.change_cache import ChangeCache
 from services.billing.settings import BillingSettings
 from services.billing.subscriptions.store import record_event
 from services.billing.transfers.jobs import plan_transfers, transfer_credits
-from tests.services.billing.credits.test_unmeasured_credits import consume
-from tests.services.billing.credits.test_write_offs import LOST
-from tests.services.billing.invoices.test_final_invoices import raise_and_cancel
-from tests.services.billing.kit.basics import CREDIT, ON_BOTH, RULES, credit, lines
+from tests.services.billing.kit.basics import CREDIT, ON_BOTH, RULES, credit, lines, raise_and_cancel
+from tests.services.billing.kit.connectors import spreadsheet  # noqa: F401
+from tests.services.billing.kit.missed_months import consume
 from tests.services.billing.kit.seller import close_month, move_to, rules_with_seller
-from tests.services.billing.transfers.test_connectors import spreadsheet  # noqa: F401
+from tests.services.billing.kit.write_offs import LOST
 from tests.services.sla.kit.other_terms import promise, run_november
 from tests.services.sla.kit.story import cancelled, instant, started
 from tests.services.sla.kit.support_story import answered, hours, opened

@@ -2,14 +2,11 @@
 
 from __future__ import annotations
 
-from decimal import Decimal
-
 import pytest
 from msgspec import structs
 from sqlalchemy import select
 
 from garant.events import QuarterFigures
-from garant.terms import BUILT_IN, BUILT_IN_UPTIME, Tier, Tiers
 from garant.time import HOUR
 from services.billing.credits.holds.store import store_closed_months
 from services.billing.credits.quoted_figures import read_quoted_credits
@@ -19,6 +16,7 @@ from services.billing.tables import credit_transfers
 from services.billing.transfers.jobs import credit_line, plan_transfers
 from tests.kit.stored_terms import store_terms
 from tests.services.billing.kit.basics import CREDIT, credit, month_closed
+from tests.services.billing.kit.restated_figures import TIERED, restate
 from tests.services.billing.kit.seller import issue_credit_note, move_to, rules_with_seller
 
 MISSED = {"rule": "started-day", "uptime_percent": "99.213", "target_percent": "99.5", "days": [{}]}
@@ -37,11 +35,6 @@ def rules(billing, tmp_path):
     move_to(billing, "CH")
     billing.start(language="en")
     return rules_with_seller(tmp_path)
-
-
-def restate(billing, month, **figures):
-    closed = structs.replace(month_closed(month), revision=2, **figures)
-    store_closed_months(billing.engine, [closed], "sla.credits/0", -1)
 
 
 def quoted(billing, rules):
@@ -94,9 +87,6 @@ def test_a_credit_note_quotes_the_present_uptime_and_an_issued_one_stays(billing
 
 # Long outages have their own credits, and so do not count for the uptime credit.
 
-TIERS = Tiers((Tier(Decimal("99.9"), Decimal(10)), Tier(Decimal(99), Decimal(25))))
-PROMISE = structs.replace(BUILT_IN_UPTIME, target_percent=Decimal("99.9"), credit=TIERS)
-TIERED = structs.replace(BUILT_IN, uptime=PROMISE)
 TIER = {"rule": "tiers", "target_percent": "99.9", "below_percent": "99.9", "percent_of_fee": "10"}
 TIER |= {"uptime_without_longer_cuts_percent": "99.305"}
 WITHOUT_OUTAGE = TIER | {"uptime_percent": "99.305", "in_longer_cuts_ms": 0}

@@ -30,9 +30,9 @@ from shared.topics import CREDITS
 from tests.cli.kit.commands import garant
 from tests.services.audit.kit.exclusions import excluded, withdrawn
 from tests.services.billing.kit.basics import ON_BOTH, credit
+from tests.services.billing.kit.customer_emails import post as post
 from tests.services.billing.kit.restores import Restorable
 from tests.services.billing.kit.service import TOKEN, run_service, wait_for
-from tests.services.billing.statements.test_customer_emails import post as post
 from tests.services.sla.kit.other_terms import promise, publish, subscribed
 from tests.services.sla.kit.service import published, replayed, sla_service
 from tests.services.sla.kit.story import changed, corrected, in_batch, instant, observed, started, state

@@ -3,8 +3,8 @@
 import pytest
 
 from garant.time import MINUTE
-from tests.services.billing.credits.test_declines import findings
 from tests.services.billing.kit.basics import ON_BOTH, credit
+from tests.services.billing.kit.findings import findings
 from tests.services.billing.kit.goodwill import give_goodwill
 from tests.services.billing.kit.restores import Restorable
 

@@ -6,10 +6,11 @@ from garant.time import parse_instant
 from services.billing.credits.claims.store import Claim, record_claim
 from services.billing.credits.holds.decisions import decline_credits
 from services.billing.invoices.write_offs import write_off_credits
-from tests.services.billing.credits import test_built_in_terms as built_in
-from tests.services.billing.credits.test_declines import balance, findings
 from tests.services.billing.kit.basics import CREDIT, RULES, credit
+from tests.services.billing.kit.findings import balance, findings
+from tests.services.billing.kit.missed_months import CREDIT as WAITING
 from tests.services.billing.kit.restores import Restorable
+from tests.services.billing.kit.unchosen_terms import answer, miss_november
 
 
 @pytest.fixture
@@ -62,10 +63,10 @@ def test_the_time_under_a_decline_is_not_a_leavers_delay(it, taken_back_on):
 
 def test_an_unpromised_credit_is_held_again_once_its_write_off_is_taken_back(it):
     it.start(term="month", price="100.00", starts_on="2025-12-01")
-    built_in.miss_november(it)
-    built_in.answer(it)
-    assert decline_credits(it.engine, [built_in.CREDIT], "anna", it.clock)
+    miss_november(it)
+    answer(it)
+    assert decline_credits(it.engine, [WAITING], "anna", it.clock)
     it.dump()
-    assert it.reinstate(built_in.CREDIT)
+    assert it.reinstate(WAITING)
     it.restore()
-    assert ([one.credit for one in it.held()], findings(it)) == ([built_in.CREDIT], [])
+    assert ([one.credit for one in it.held()], findings(it)) == ([WAITING], [])

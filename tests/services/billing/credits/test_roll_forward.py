@@ -4,43 +4,24 @@ from datetime import date
 
 import pytest
 
-from garant.client.billing.roll_forward import EXTENDED_FIGURES, ROLL_FORWARD_FIGURES
+from garant.client.billing.roll_forward import EXTENDED_FIGURES
 from garant.errors import Conflict, InvalidRequest
 from garant.events.restatements import FIRST_RESTATED_INDEX
-from garant.money import format_amount, parse_amount
-from garant.time import DAY, parse_instant
+from garant.money import parse_amount
+from garant.time import DAY
 from services.billing.credits.claims.store import Claim, record_claim
 from services.billing.credits.holds.decisions import decline_credits
 from services.billing.credits.ledger import read_entries
-from services.billing.credits.roll_forward.rows import sum_rows
 from services.billing.credits.roll_forward.store import read_rows
 from services.billing.invoices.settlements import settle_credit, undo_settlement
 from services.billing.invoices.write_offs import write_off_credits
 from services.billing.transfers.batches.store import make_batch, reverse_batch, settle_batch
-from tests.services.billing.credits.test_built_in_terms import answer, miss_november
-from tests.services.billing.credits.test_write_offs import LOST
 from tests.services.billing.kit.basics import CREDIT, ON_BOTH, RULES, credit
 from tests.services.billing.kit.goodwill import give_goodwill, take_goodwill_back
 from tests.services.billing.kit.restores import Restorable
-
-JANUARY, FEBRUARY, MARCH = (
-    (date(2026, month, 1), date(2026, month, days)) for month, days in ((1, 31), (2, 28), (3, 31))
-)
-
-
-def go_to(billing, day, time="12:00:00"):
-    billing.clock.now = parse_instant(f"2026-{day}T{time}Z")
-
-
-def figures(billing, days, currency="CHF", names=ROLL_FORWARD_FIGURES):
-    """The figures that are not 0."""
-    sums = sum_rows(billing.read(read_rows, *days, RULES.zone, billing.clock())).get(currency, {})
-    return {name: format_amount(amount) for name, amount in sums.items() if amount and name in names}
-
-
-def rows(billing, days, figure):
-    found = billing.read(read_rows, *days, RULES.zone, billing.clock())
-    return [(f"{one.day:%m-%d}", format_amount(one.amount)) for one in found if one.figure == figure]
+from tests.services.billing.kit.roll_forward import FEBRUARY, JANUARY, MARCH, figures, go_to, rows
+from tests.services.billing.kit.unchosen_terms import answer, miss_november
+from tests.services.billing.kit.write_offs import LOST
 
 
 @ON_BOTH

@@ -17,12 +17,11 @@ from services.billing.conditions import find_conditions
 from services.billing.invoices.store import read_document
 from services.billing.runtime.change_cache import ChangeCache
 from services.billing.subscriptions.state import Subscription
-from tests.services.billing.credits.test_delayed_credits import rules, write_off_as_release_0_4  # noqa: F401
-from tests.services.billing.credits.test_write_offs import LOST, issue_on, write_off
 from tests.services.billing.kit.basics import CREDIT, ON_BOTH, credit, started
+from tests.services.billing.kit.connectors import spreadsheet, transfer  # noqa: F401
+from tests.services.billing.kit.credits_only import CREDITS_ONLY, LOW
 from tests.services.billing.kit.restores import Restorable
-from tests.services.billing.transfers.test_connectors import spreadsheet, transfer  # noqa: F401
-from tests.services.billing.transfers.test_credits_only import CREDITS_ONLY, LOW
+from tests.services.billing.kit.write_offs import LOST, issue_on, rules, write_off, write_off_as_release_0_4  # noqa: F401
 
 DECEMBER = "S-1/uptime/2025-12"
 

@@ -7,54 +7,29 @@ from fastapi import FastAPI
 from fastapi.testclient import TestClient
 
 from garant.client import SUPPORT
-from garant.client.support.setup import GET_SETUP, KEEP_TERMS
+from garant.client.support.setup import GET_SETUP
 from services.billing.credits.api.limit_preview import limit_preview_routes
 from services.billing.credits.holds.decisions import decide_declines, decline_credits
 from services.billing.credits.holds.imported import paid_before_key
-from services.billing.credits.holds.terms_choice import TermsChoice, keep_terms_if_paid
 from services.billing.credits.holds.unpromised import find_hidden_credits
 from services.billing.credits.ledger import read_entries
 from services.billing.invoices.settlements import settle_credit, undo_settlement
-from services.support.api import build_api
-from services.support.settings import SupportSettings
-from shared.web.support_client import SupportClient
-from tests.cli.kit.commands import TOKEN, serve_api
 from tests.kit.chosen_terms import forget_choice
-from tests.services.billing.credits.test_built_in_terms import NOVEMBER, answer, miss_november
-from tests.services.billing.credits.test_unmeasured_credits import CREDIT
 from tests.services.billing.kit.basics import DEFAULT_LIMITS, ON_BOTH, lines
-from tests.services.billing.transfers.test_credits_only import approved
-from tests.services.support.kit.basics import support_database
+from tests.services.billing.kit.credits_only import approved
+from tests.services.billing.kit.missed_months import CREDIT
+from tests.services.billing.kit.unchosen_terms import (
+    NOVEMBER,
+    PAID,
+    answer,
+    choice,
+    keep,
+    miss_november,
+    start,
+    start_unchosen,
+)
 
-PAID = [(1, "3.29", "3.29")]
-
-
-@pytest.fixture
-def choice(billing, tmp_path, clean_environment):
-    """Billing's side of the choice, with a support service in which nobody has chosen."""
-    billing.start(term="month", price="100.00", starts_on="2025-12-01")
-    with (
-        support_database("sqlite", tmp_path) as support,
-        serve_api(build_api(support, SupportSettings(), TOKEN, billing.clock, list, list), "support"),
-    ):
-        yield TermsChoice(billing.engine, SupportClient(SUPPORT.url, lambda: TOKEN, ""), billing.clock)
-
-
-def start(billing, choice, credits_only=False):
-    keep_terms_if_paid(billing.engine, credits_only=credits_only)
-    choice.start()
-    choice.copy()
-
-
-def start_unchosen(billing, choice):
-    forget_choice(billing.engine)
-    start(billing, choice)
-    miss_november(billing)
-
-
-def keep(choice):
-    SUPPORT.call(KEEP_TERMS)
-    choice.copy()
+__all__ = ["choice"]
 
 
 @ON_BOTH

@@ -11,8 +11,8 @@ from services.billing.credits.holds.unconfirmed import OutageCheck
 from shared.web.support_client import SupportClient
 from tests.kit.waiting import until
 from tests.services.billing.kit.basics import ON_BOTH, credit
+from tests.services.billing.kit.credits_only import approved
 from tests.services.billing.kit.restores import Restorable
-from tests.services.billing.transfers.test_credits_only import approved
 from tests.services.sla.kit.story import close_month, corrected, november
 from tests.services.status.kit.served_routes import serve_status
 

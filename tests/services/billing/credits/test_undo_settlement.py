@@ -10,10 +10,10 @@ from services.billing.transfers.jobs import plan_transfers
 from services.billing.transfers.payouts import sum_paid_by_hand
 from services.billing.transfers.store import count_to_deduct
 from tests.cli.kit.commands import garant
-from tests.services.billing.credits.test_claim_review import differences
 from tests.services.billing.kit.basics import CREDIT, ON_BOTH, credit, lines
+from tests.services.billing.kit.credits_only import program  # noqa: F401
+from tests.services.billing.kit.findings import differences
 from tests.services.billing.kit.restores import Restorable
-from tests.services.billing.transfers.test_credits_only import program  # noqa: F401
 
 
 def undo(http, entry):

@@ -9,14 +9,14 @@ from msgspec.structs import replace
 
 from garant.terms import Blocks, Cap, CreditTerms, Exact, Maintenance, PerDay
 from services.billing.credits.holds.release import release_credits
-from services.billing.credits.holds.store import store_closed_months
 from services.billing.credits.limits import CreditLimits
 from tests.kit.effort import tries
 from tests.kit.stored_terms import store_terms
 from tests.services.billing.kit.basics import ON_BOTH, RULES, lines
+from tests.services.billing.kit.credits_only import approved
+from tests.services.billing.kit.missed_months import CREDIT, TERMS, TIERS, TWO_HOURS, TWO_MINUTES, consume
 from tests.services.billing.kit.restores import Restorable
-from tests.services.billing.transfers.test_credits_only import approved
-from tests.services.sla.kit.other_terms import promise, run_november, run_quarter, subscribed, tiers, uptime
+from tests.services.sla.kit.other_terms import promise, run_november, run_quarter, subscribed, uptime
 from tests.services.sla.kit.story import (
     HOUR,
     announced,
@@ -28,22 +28,9 @@ from tests.services.sla.kit.story import (
     months,
 )
 
-CREDIT = "S-1/uptime/2026-11"
-TIERS = tiers(("99.9", "10"), ("99", "25"), ("95", "100"))
-TERMS = promise(uptime(credit=TIERS))
 NOVEMBER = "2026-11-01 00:00", "2026-12-01 00:00"
-TWO_MINUTES, TWO_HOURS = lasting("2026-11-02 10:00", 120_000), lasting("2026-11-02 10:00", 2 * HOUR)
 MEASURE_TYPO = corrected(*NOVEMBER, "up", target="apq")
 IN_ANY_ORDER = pytest.mark.parametrize("months_first", [False, True])
-
-
-def consume(billing, emitted, months_first=False):
-    if months_first:
-        store_closed_months(billing.engine, months(emitted), "sla.credits/0", -1, billing.clock)
-    for one in granted(emitted):
-        billing.book(one)
-    if not months_first:
-        store_closed_months(billing.engine, months(emitted), "sla.credits/0", -1, billing.clock)
 
 
 def with_typo(outage=TWO_MINUTES):

@@ -17,53 +17,26 @@ from garant.choices import CreditStatus
 from garant.errors import InvalidRequest
 from garant.events import CreditSettled
 from garant.money import format_amount, parse_amount
-from garant.time import DAY, parse_instant
+from garant.time import DAY
 from services.billing.app import issue_and_update_gauges
-from services.billing.backlog import read_backlog
 from services.billing.credits.balances import compute_balances
 from services.billing.credits.ledger import read_entries
 from services.billing.credits.search import find_credits
 from services.billing.invoices.settlements import settle_credit
 from services.billing.invoices.store import read_document
 from services.billing.invoices.write_offs import write_off_credits
-from services.billing.runtime.change_cache import ChangeCache
 from tests.services.billing.kit.basics import CREDIT, ON_BOTH, RULES, credit, lines
-from tests.services.billing.kit.restores import Restorable
-from tests.services.billing.kit.seller import close_month, move_to, rules_with_seller
-from tests.services.billing.transfers.test_connectors import (  # noqa: F401
+from tests.services.billing.kit.connectors import (  # noqa: F401
     ACCEPTED,
     UNAVAILABLE,
     spreadsheet,
     transfer,
     webhook,
 )
-from tests.services.billing.transfers.test_credits_only import CREDITS_ONLY, LOW, approved, events
-
-LOST = {"rule": "none", "at_end": "forfeited"}
-OTHER = "S-1/uptime/2025-10"
-
-
-def write_off(billing, rules=RULES):
-    """A round of the service without invoices. Returns all write-offs in the ledger."""
-    due = billing.read(read_backlog, rules, billing.clock(), ChangeCache()).to_write_off
-    write_off_credits(billing.engine, due, rules, billing.clock)
-    entries = billing.read(read_entries, "S-1")
-    return [format_amount(-one.amount) for one in entries if one.kind == "write-off"]
-
-
-def issue_on(billing, day, rules=RULES):
-    """Issues the invoices through `day` at 06:00 UTC on that day, and puts the clock back."""
-    now, billing.clock.now = billing.clock.now, parse_instant(f"{day}T06:00:00Z")
-    issued = billing.issue(day, rules)
-    billing.clock.now = now
-    return issued
-
-
-def end_with(billing, amount, rules=RULES):
-    billing.start()
-    billing.cancel("2026-01-01")
-    issue_on(billing, "2025-01-01", rules)
-    billing.book(credit(amount, **LOST))
+from tests.services.billing.kit.credits_only import CREDITS_ONLY, LOW, approved, events
+from tests.services.billing.kit.restores import Restorable
+from tests.services.billing.kit.seller import close_month, move_to, rules_with_seller
+from tests.services.billing.kit.write_offs import LOST, OTHER, end_with, issue_on, write_off
 
 
 @ON_BOTH

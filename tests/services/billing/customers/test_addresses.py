@@ -8,8 +8,8 @@ from services.billing.invoices.documents.pdf import render_factur_x, render_pdf
 from services.billing.invoices.documents.qr_bill import Address, fit_address
 from services.billing.invoices.store import read_document
 from tests.cli.kit.commands import garant, run
-from tests.services.billing.invoices.test_invoice_documents import scan_qr_code, text_of
 from tests.services.billing.kit.customer_imports import SOLD, codes, open_vendor
+from tests.services.billing.kit.invoice_documents import scan_qr_code, text_of
 from tests.services.billing.kit.seller import move_to
 
 HEADER, ROW = f"{SOLD},invoice_from", "S-1,A-1,100,year,2026-01-01,2026-01-01"

@@ -13,22 +13,10 @@ from services.billing.invoices.documents.pdf import render_pdf
 from services.billing.invoices.settlements import settle_credit
 from services.billing.invoices.store import read_document
 from tests.cli.kit.commands import garant, refusal, run, serve_api
-from tests.services.billing.customers.test_stored_seller import IBAN, blocked, client, issue
-from tests.services.billing.invoices.test_invoice_documents import text_of
-from tests.services.billing.invoices.test_invoices_abroad import DAY, FRENCH, in_xml, invoice_to
 from tests.services.billing.kit.basics import CREDIT, DEFAULT_RULES, ON_BOTH, RULES, credit
-from tests.services.billing.kit.seller import move_to, taxed
-
-GERMAN_IBAN = "DE89 3704 0044 0532 0130 00"
-BARE = {
-    "name": "Spree",
-    "street": "Ufer 1",
-    "postal_code": "10115",
-    "town": "Berlin",
-    "country": "DE",
-    "vat_number": "DE136695976",
-}
-BERLIN = BARE | {"accounts": {"EUR": GERMAN_IBAN}, "vat_rates": [{"since": "2021-01-01", "percent": "19"}]}
+from tests.services.billing.kit.invoice_documents import FRENCH, in_xml, invoice_to, text_of
+from tests.services.billing.kit.seller import DAY, IBAN, blocked, client, issue, move_to, taxed
+from tests.services.billing.kit.seller_abroad import BARE, BERLIN, GERMAN_IBAN
 
 
 @pytest.mark.parametrize(

@@ -24,14 +24,11 @@ from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails
 from shared.database import wall_clock, write_transaction
 from tests.cli.kit.commands import garant, serve_api
-from tests.services.billing.customers.test_seller_abroad import BERLIN
-from tests.services.billing.customers.test_stored_seller import blocked, client
-from tests.services.billing.invoices.test_invoice_documents import text_of
-from tests.services.billing.invoices.test_invoice_rules import seller
-from tests.services.billing.invoices.test_invoices_abroad import DAY, FRENCH, in_xml, invoice_to
 from tests.services.billing.kit.basics import DEFAULT_RULES, credit
+from tests.services.billing.kit.invoice_documents import FRENCH, in_xml, invoice_to, text_of
 from tests.services.billing.kit.invoice_kinds import SMALL_BUSINESS, TEXAN, write_every_kind
-from tests.services.billing.kit.seller import issue_credit_note, move_to
+from tests.services.billing.kit.seller import DAY, blocked, client, issue_credit_note, move_to, seller
+from tests.services.billing.kit.seller_abroad import BERLIN
 from tests.services.support.kit.basics import support_database
 
 BY_TAX_NUMBER = BERLIN | {"vat_number": "", "tax_number": "37/123/45678"}

@@ -5,36 +5,26 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from fastapi.testclient import TestClient
 
 from services.billing.api import build_api
 from services.billing.app import issue_and_update_gauges
-from services.billing.customers.parties import InvoicingRules
 from services.billing.invoices.store import read_document
 from services.billing.metrics import REGISTRY
 from services.billing.settings import BillingSettings
 from tests.cli.kit.commands import TOKEN, garant, garant_json, refusal, run, serve_api
 from tests.services.billing.kit.basics import DEFAULT_RULES, ON_BOTH, Billing, credit
-from tests.services.billing.kit.seller import close_month, move_to, rules_with_seller
+from tests.services.billing.kit.seller import (
+    IBAN,
+    blocked,
+    client,
+    close_month,
+    issue,
+    move_to,
+    rules_with_seller,
+)
 
-IBAN = "CH93 0076 2011 6238 5295 7"
 PLACE = {"name": "Beispiel AG", "postal_code": "8001", "town": "Zürich"}
 SELLER = {**PLACE, "vat_number": "CHE-107.787.577 MWST", "accounts": {"CHF": IBAN}}
-
-
-def client(billing: Billing, rules: InvoicingRules = DEFAULT_RULES) -> TestClient:
-    api = build_api(billing.engine, rules, TOKEN, billing.clock, list, list)
-    return TestClient(api, headers={"Authorization": f"Bearer {TOKEN}"})
-
-
-def issue(billing: Billing) -> list[str]:
-    return issue_and_update_gauges(billing.engine, DEFAULT_RULES, billing.clock)
-
-
-def blocked(http: TestClient) -> list[tuple[str, int, str | None]]:
-    return [
-        (one["reason"], one["invoices"], one["account"]) for one in http.get("/overview").json()["blocked"]
-    ]
 
 
 @ON_BOTH

@@ -29,9 +29,9 @@ from tests.services.billing.kit.basics import ON_BOTH, credit, lines
 from tests.services.billing.kit.customer_imports import ADDRESS, MUSTER, SOLD, open_vendor
 from tests.services.billing.kit.seller import close_month
 from tests.services.console.kit.console import new_console, sign_in
-from tests.services.console.screens.customers.test_import_customers import read_seen, send
+from tests.services.console.kit.customer_import import read_seen, send
 from tests.services.sla.kit.story import Story
-from tests.services.status.registry.targets.test_targets import publish
+from tests.services.status.kit.targets import publish
 
 HEADER = f"{SOLD},invoice_from,{ADDRESS}"
 

@@ -1,17 +1,13 @@
 """Sheets of other systems: mapped columns, no subscription IDs, statuses, seats and trials."""
 
-from pathlib import Path
-
 import pytest
 
 from garant.client import BILLING, RequestRefused
-from shared.customer_import.mapping import ColumnsUnclear, SheetColumns
-from shared.customer_import.sheet import SheetOptions, read_mapped_sheet
+from shared.customer_import.mapping import ColumnsUnclear
 from tests.kit.databases import SetClock
 from tests.services.billing.kit.basics import Billing, billing_database
-from tests.services.billing.kit.customer_imports import SOLD, codes, open_vendor
+from tests.services.billing.kit.customer_imports import SHEETS, SOLD, codes, open_vendor, read, stored
 
-SHEETS = Path(__file__).with_name("sheets")
 EXPORTED = {
     "id": "sub_1",
     "Customer ID": "cus_1",
@@ -31,16 +27,8 @@ def vendor(tmp_path):
         yield vendor
 
 
-def read(text, zone="Europe/Zurich", **options):
-    return read_mapped_sheet(SheetColumns(text.encode(), lambda: True), SheetOptions(zone, **options))
-
-
 def export(*rows):
     return "\n".join(map(",".join, [EXPORTED | rows[0], *((EXPORTED | row).values() for row in rows)]))
-
-
-def stored(*fields):
-    return {one["subscription"]: tuple(map(one.get, fields)) for one in BILLING.get_all("/subscriptions")}
 
 
 @pytest.mark.parametrize(

@@ -12,9 +12,8 @@ from services.billing.tables import BRANDS
 from shared.customer_import.customer_names import generate_id
 from tests.cli.kit.commands import garant
 from tests.kit.databases import SetClock
-from tests.services.billing.imports.test_import_mapping import read, stored
 from tests.services.billing.kit.basics import Billing, billing_database
-from tests.services.billing.kit.customer_imports import SOLD, codes, id_of, open_vendor
+from tests.services.billing.kit.customer_imports import SOLD, codes, id_of, open_vendor, read, stored
 
 HEADER = "Company,Price,Currency,Billing period,Start date,Targets"
 PLAIN = "Zeta AG,70,CHF,month,2025-09-01,shop"

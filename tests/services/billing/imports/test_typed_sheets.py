@@ -12,11 +12,19 @@ from shared.customer_import.period_prices import find_period, guess_period_price
 from tests.kit.databases import SetClock
 from tests.kit.plans import with_plans
 from tests.kit.stored_terms import store_terms
-from tests.services.billing.imports.test_import_mapping import SHEETS, read, stored
 from tests.services.billing.kit.basics import Billing, billing_database
-from tests.services.billing.kit.customer_imports import SOLD, codes, id_of, open_vendor
+from tests.services.billing.kit.customer_imports import (
+    NAMED,
+    SHEETS,
+    SOLD,
+    address,
+    codes,
+    id_of,
+    open_vendor,
+    read,
+    stored,
+)
 
-NAMED = "Company,Price,Billing period,Start date"
 WRONG = f"{SOLD}\nS-1,A-1,$2500,year,2025-04-01"
 CORRECTED = ("subscription,MRR\nS-1,2500", "--column", "MRR=monthly_price")
 
@@ -37,10 +45,6 @@ def settle(vendor, country, terms=BUILT_IN):
 
 def import_names(vendor, *names):
     return vendor.apply(NAMED, *(f'"{name}",$10,monthly,2025-01-01' for name in names))
-
-
-def address(account, *fields):
-    return tuple(map(BILLING.get(f"/customers/{account}").get, fields))
 
 
 def on(day, field):

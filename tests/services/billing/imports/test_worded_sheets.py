@@ -3,27 +3,26 @@
 import pytest
 
 from garant.client import SUPPORT
-from garant.client.support.profile import Brand
-from services.billing.tables import BRANDS
 from shared.customer_import.header_words import guess_by_words
 from shared.customer_import.targets import find_targets
 from shared.targets.names import TargetNames
 from tests.kit.databases import SetClock
-from tests.kit.plans import with_plans
-from tests.kit.stored_terms import store_terms
-from tests.services.billing.imports.test_import_mapping import SHEETS, read, stored
-from tests.services.billing.imports.test_typed_sheets import NAMED, address
 from tests.services.billing.kit.basics import Billing, billing_database
-from tests.services.billing.kit.customer_imports import SOLD, codes, id_of, open_vendor
+from tests.services.billing.kit.customer_imports import (
+    BRITISH,
+    NAMED,
+    SOLD,
+    address,
+    codes,
+    id_of,
+    open_vendor,
+    read,
+    settle_in_britain,
+    stored,
+)
 
-BRITISH = (SHEETS / "british-list.csv").read_text(encoding="utf-8")
 BOTH = ("--currency", "GBP", "--value", "targets:Both=api,shop")
 KNOWN = TargetNames({"api": "API", "dash": "Dashboard", "sr": "Search & Rescue", "pp": "Pick and Pack"})
-
-
-def settle_in_britain(vendor):
-    store_terms(vendor.billing.engine, with_plans("Gold", "Custom SLA for acme"))
-    BRANDS.save(vendor.billing.engine, Brand(country="GB", currency="GBP"))
 
 
 @pytest.fixture

@@ -11,7 +11,6 @@ from __future__ import annotations
 import os
 import sys
 import tempfile
-from collections import Counter
 from contextlib import ExitStack, suppress
 from datetime import date, timedelta
 from fractions import Fraction
@@ -40,7 +39,7 @@ from services.billing.invoices.store import Invoice, list_invoices, read_invoice
 from services.billing.open_items.items import Item, list_open_items
 from services.billing.open_items.store import undo_item_settlement
 from services.billing.restore.invoices import confirm_restore
-from services.billing.restore.lost_invoices import LostInvoice, record_lost_invoice, record_lost_void
+from services.billing.restore.lost_invoices import record_lost_invoice, record_lost_void
 from services.billing.subscriptions.store import read_subscription, record_event, set_invoice_from
 from services.billing.transfers.jobs import plan_transfers
 from services.billing.transfers.store import list_transfers
@@ -52,7 +51,7 @@ from tests.kit.effort import tries
 from tests.services.billing.kit.basics import RULES, billing_database, credit, started
 from tests.services.billing.kit.invoice_kinds import SELLER
 from tests.services.billing.kit.remembered_subscription import Remembered, days_of, price_on
-from tests.services.billing.kit.restores import Restorable
+from tests.services.billing.kit.restores import Restorable, copy_of, fee_of
 from tests.services.billing.kit.seller import move_to, rules_with_seller
 
 pytestmark = pytest.mark.slow
@@ -561,27 +560,6 @@ class CustomerPays(RuleBasedStateMachine):
         assert due - self.waived - rounding <= paid
         # A waiver gives no more than the rise, which may have shrunk since.
         assert paid <= due - self.waived * self.is_waiver_whole + rounding
-
-
-def fee_of(invoice: Invoice) -> int:
-    return sum(line.amount for line in invoice.lines if line.kind == "fee")
-
-
-def copy_of(invoice: Invoice) -> LostInvoice:
-    """What a person reads on the customer's copy."""
-    settlements = Counter[date]()
-    for line in (one for one in invoice.lines if one.kind == "price-settlement"):
-        settlements[date.fromisoformat(line.period)] += line.amount
-    fee = None if invoice.is_final else Amount(fee_of(invoice))
-    return LostInvoice(
-        invoice.number,
-        invoice.subscription,
-        invoice.issued_on,
-        invoice.term_start,
-        fee,
-        settlements,
-        invoice.total,
-    )
 
 
 TestCustomerPays = CustomerPays.TestCase

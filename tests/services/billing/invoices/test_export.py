@@ -10,8 +10,8 @@ from services.billing.invoices.export import list_export_rows
 from services.billing.invoices.store import read_document
 from tests.cli.kit.commands import run
 from tests.services.billing.kit.basics import ON_BOTH, RULES, credit
+from tests.services.billing.kit.credits_only import program  # noqa: F401
 from tests.services.billing.kit.seller import issue_credit_note, move_to, rules_with_seller
-from tests.services.billing.transfers.test_credits_only import program  # noqa: F401
 
 JANUARY, FEBRUARY = ("2026-01-01", "2026-01-31"), ("2026-02-01", "2026-02-28")
 SUMS = "kind", "fees", "credits_deducted", "net", "vat", "rounding", "total", "cancels", "replaces"

@@ -22,8 +22,8 @@ from services.billing.invoices.price_waivers import list_waivers
 from services.billing.invoices.schedule import list_pending_invoices
 from services.billing.invoices.store import read_document, read_invoice
 from services.support.email.writing.render_email import render_email
-from tests.services.billing.invoices.test_invoice_documents import scan_qr_code, text_of
-from tests.services.billing.kit.basics import CREDIT, ON_BOTH, RULES, Billing, credit, lines
+from tests.services.billing.kit.basics import CREDIT, ON_BOTH, RULES, Billing, credit, lines, raise_and_cancel
+from tests.services.billing.kit.invoice_documents import scan_qr_code, text_of
 from tests.services.billing.kit.seller import (
     close_month,
     issue_credit_note,
@@ -35,14 +35,6 @@ from tests.services.billing.kit.seller import (
 RISE = ("price-settlement", "351.78")
 """600 / 365 days x the 214 days from June on."""
 FAR = "2027-12-01"
-
-
-def raise_and_cancel(billing: Billing, rules: InvoicingRules = RULES, ends_on: str = "2026-01-01") -> None:
-    """1,200 a year, 1,800 from June 2025; the cancellation is recorded on 15 January 2026."""
-    billing.start()
-    billing.issue("2025-01-01", rules)
-    billing.change_price("2025-06-01", "1800.00")
-    billing.cancel(ends_on)
 
 
 def issue_at(billing: Billing, time: str, rules: InvoicingRules = RULES) -> list[str]:

@@ -2,18 +2,15 @@
 
 from __future__ import annotations
 
-import re
 from datetime import date
 from email import message_from_bytes, policy
 from io import BytesIO
 from itertools import combinations
 from pathlib import Path
-from typing import Any
 
 import facturx
 import pypdfium2
 import pytest
-import zxingcpp
 from lxml import etree
 from msgspec import structs
 from pydantic import ValidationError
@@ -31,7 +28,6 @@ from services.billing.app import issue_and_update_gauges
 from services.billing.credits.holds.store import store_closed_months
 from services.billing.credits.limits import CreditLimits
 from services.billing.customers.parties import InvoiceBlocked, InvoicingRules, read_seller
-from services.billing.customers.store import put_customer
 from services.billing.invoices import emails
 from services.billing.invoices.credit_notes import issue_credit_notes, list_credit_notes
 from services.billing.invoices.documents.document import InvoiceDocument, sample_invoice
@@ -49,17 +45,15 @@ from shared.web.support_client import SupportAway, SupportClient
 from tests.kit.broken_steps import break_for, retry_set_aside
 from tests.kit.logos import BRAND
 from tests.services.billing.kit.basics import CREDIT, DEFAULT_RULES, RULES, Billing, credit, month_closed
+from tests.services.billing.kit.invoice_documents import (
+    CUSTOMER,
+    put,
+    scan_qr_code,
+    text_of,
+)
 from tests.services.billing.kit.invoice_kinds import SELLER, write_long_names
 from tests.services.status.kit.basics import rows
 from tests.services.support.kit.basics import TOKEN, api_client, serve_api, support_database
-
-CUSTOMER = {
-    "name": "Muster & Söhne AG",
-    "street": "Rue de l’Exemple",
-    "postal_code": "1204",
-    "town": "Genève",
-}
-MILLIMETRES_PER_POINT = 25.4 / 72
 
 
 @pytest.fixture
@@ -74,32 +68,8 @@ def rules(seller_file: Path) -> InvoicingRules:
     return structs.replace(RULES, seller_file=seller_file)
 
 
-def put(billing: Billing, account: str = "A-1", **details: Any) -> None:
-    with write_transaction(billing.engine) as connection:
-        put_customer(connection, account, Customer(**{**CUSTOMER, **details}), billing.clock)
-
-
 def document_of(billing: Billing, invoice: Invoice) -> InvoiceDocument:
     return billing.read(read_document, invoice.number)
-
-
-def text_of(pdf: bytes) -> str:
-    """All text of a PDF, with single blanks."""
-    pages = pypdfium2.PdfDocument(pdf)
-    return re.sub(r"\s+", " ", " ".join(page.get_textpage().get_text_range() for page in pages))
-
-
-def scan_qr_code(pdf: bytes) -> tuple[list[str], float]:
-    """The lines of the QR code on the last page as a phone reads them, and its width in mm."""
-    scale = 3
-    pages = pypdfium2.PdfDocument(pdf)
-    page = pages[len(pages) - 1]
-    bitmap = page.render(scale=scale, grayscale=True)
-    pixels = memoryview(bytes(bitmap.buffer)).cast("B", (bitmap.height, bitmap.stride))
-    (code,) = zxingcpp.read_barcodes(pixels, formats=zxingcpp.BarcodeFormat.QRCode)
-    assert code.ec_level == "M"
-    width = code.position.top_right.x - code.position.top_left.x
-    return code.text.split("\n"), width / scale * MILLIMETRES_PER_POINT
 
 
 @pytest.mark.parametrize("language", LANGUAGES)

@@ -6,12 +6,10 @@ import json
 from datetime import date
 
 import pytest
-import yaml
 from msgspec import structs
 from stdnum.ch import esr
 
 from garant.client.billing.customers import Customer
-from garant.client.billing.seller import Seller
 from garant.time import parse_instant
 from services.billing.customers.seller.store import store_seller
 from services.billing.invoices.documents.document import (
@@ -25,16 +23,10 @@ from services.billing.invoices.documents.pdf import render_factur_x, render_pdf
 from services.billing.invoices.documents.qr_bill import make_reference, qr_code_text
 from services.billing.invoices.schedule import list_pending_invoices
 from shared.database import write_transaction
-from tests.services.billing.customers.test_stored_seller import client
-from tests.services.billing.invoices.test_invoice_documents import put, text_of
 from tests.services.billing.kit.basics import RULES
+from tests.services.billing.kit.invoice_documents import put, text_of
 from tests.services.billing.kit.invoice_kinds import SELLER
-
-QR_IBAN, DAY = "CH4431999123000889012", date(2026, 12, 23)
-
-
-def seller(**other):
-    return Seller.model_validate(yaml.safe_load(SELLER) | other)
+from tests.services.billing.kit.seller import DAY, QR_IBAN, client, seller
 
 
 def test_an_english_invoice_says_mwst_and_one_that_was_issued_stays_as_it_was():

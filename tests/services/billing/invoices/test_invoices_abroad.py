@@ -12,9 +12,6 @@ from sqlalchemy import delete
 from sqlalchemy.exc import DBAPIError
 
 from cli.commands.invoice import preview_invoice
-from garant.client.billing.customers import Customer
-from garant.money import Amount
-from services.billing.customers.parties import rates_for
 from services.billing.customers.store import find_parties
 from services.billing.invoices.credit_notes import preview_credit_note
 from services.billing.invoices.documents.document import (
@@ -23,35 +20,20 @@ from services.billing.invoices.documents.document import (
     encode_document,
     invoice_locale,
     take_off_refund,
-    write_invoice,
 )
-from services.billing.invoices.documents.pdf import render_factur_x, render_pdf
-from services.billing.invoices.draft import draft_invoice, round_payable
+from services.billing.invoices.documents.pdf import render_pdf
+from services.billing.invoices.draft import round_payable
 from services.billing.invoices.emails import write_email
 from services.billing.invoices.store import read_document
 from services.billing.subscriptions.store import read_subscription
 from services.billing.tables import invoice_lines
-from tests.services.billing.invoices.test_invoice_documents import text_of
-from tests.services.billing.invoices.test_invoice_rules import DAY, seller
 from tests.services.billing.kit.basics import CREDIT, ON_BOTH, credit, lines
+from tests.services.billing.kit.invoice_documents import FRENCH, in_xml, invoice_to, text_of
 from tests.services.billing.kit.invoice_kinds import SELLER, write_every_kind
 from tests.services.billing.kit.released_database import upgraded_billing
-from tests.services.billing.kit.seller import issue_credit_note, move_to, rules_with_seller
+from tests.services.billing.kit.seller import DAY, issue_credit_note, move_to, rules_with_seller, seller
 
-FRENCH = "FR40303265045"
 RATES = [{"since": "2014-01-01", "percent": "20"}]
-
-
-def invoice_to(country, vat_number, language="en", by=None):
-    by = by or seller()
-    customer = Customer(name="A", postal_code="1", town="B", country=country, vat_number=vat_number)
-    term, rates = (DAY, DAY.replace(year=2027)), rates_for(by, customer)
-    draft = draft_invoice("S-1", term, Amount(100_00), "EUR", (), (), round_to_5_cents=False, vat_rates=rates)
-    return write_invoice(draft, "2026-000001", DAY, "A-1", by, customer, language, {}, "UTC")
-
-
-def in_xml(document, tag):
-    return re.findall(f"<ram:{tag}>([^<]*)", render_factur_x(document).decode())
 
 
 def as_version_2(document):

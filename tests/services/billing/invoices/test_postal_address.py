@@ -8,9 +8,8 @@ from pypdf import PdfReader
 
 from services.billing.invoices.documents.pdf import render_pdf
 from shared.locales.postal_address import format_address
-from tests.services.billing.invoices.test_invoice_documents import text_of
-from tests.services.billing.invoices.test_invoice_rules import seller
-from tests.services.billing.invoices.test_invoices_abroad import invoice_to
+from tests.services.billing.kit.invoice_documents import invoice_to, text_of
+from tests.services.billing.kit.seller import seller
 
 
 @pytest.mark.parametrize(

@@ -1,11 +1,8 @@
 """Billing learns from support that an email did not arrive, shows that, and sends the document again."""
 
 import asyncio
-from collections.abc import Iterator
-from contextlib import contextmanager
 
 import pytest
-from msgspec import structs
 from sqlalchemy import delete
 
 from garant.time import HOUR, format_instant
@@ -13,79 +10,22 @@ from services.billing import metrics
 from services.billing.gauges import update_ledger_gauges
 from services.billing.invoices import undelivered as undelivered_invoices
 from services.billing.invoices.emails import send_invoice_emails, send_next
-from services.billing.invoices.undelivered import follow_deliveries
 from services.billing.tables import invoice_emails
 from services.support.email.sending import outbox
-from services.support.email.sending.bounces import Bounce
-from services.support.email.sending.due_emails import record_result, select_due_emails
-from services.support.email.sending.record_bounce import record_bounce
 from services.support.email.sending.smtp_client import Accepted, Deferred, Refused
 from services.support.notifications.invoice_emails import erase_customer_emails
 from services.support.tables import outgoing_emails
 from services.support.tickets.worklist import read_undelivered
 from shared.database import write_transaction
-from shared.web.support_client import SupportClient
 from tests.kit.waiting import eventually
-from tests.services.billing.invoices.test_invoice_documents import put
-from tests.services.billing.kit.basics import ON_BOTH, RULES
-from tests.services.billing.kit.invoice_kinds import SELLER
+from tests.services.billing.kit.basics import ON_BOTH
+from tests.services.billing.kit.invoice_documents import put
+from tests.services.billing.kit.invoice_emails import NUMBER, post
 from tests.services.status.kit.basics import rows
-from tests.services.support.kit.basics import TOKEN, serve_api, support_database
 
-NUMBER = "2026-000001"
+__all__ = ["post"]
+
 EMAIL = f"invoice/{NUMBER}"
-
-
-class Post:
-    """Billing, which has issued an invoice to a mistyped address, and support."""
-
-    def __init__(self, billing, rules, support, url):
-        self.billing, self.rules, self.support = billing, rules, support
-        self.client = SupportClient(url, lambda: TOKEN, "GARANT_BILLING_SUPPORT")
-
-    async def exchange(self):
-        while await send_next(self.billing.engine, self.client):
-            pass
-        await follow_deliveries(self.billing.engine, self.client)
-
-    def in_support(self, step, *args):
-        with write_transaction(self.support) as connection:
-            return step(connection, *args)
-
-    def relay(self, result):
-        """The mail relay answers so to each email that waits; returns these."""
-        emails = self.in_support(select_due_emails, self.billing.clock(), 10, ())
-        for email in emails:
-            self.in_support(record_result, email, result, self.billing.clock())
-        return emails
-
-    async def bounce(self, *earlier):
-        """The relay accepts what billing has to send. Three days later it comes back, as do `earlier`."""
-        await self.exchange()
-        emails = [*earlier, *self.relay(Accepted("queued"))]
-        await self.exchange()
-        self.billing.clock.now += 72 * HOUR
-        for email in emails:
-            report = Bounce(None, "5.1.1", True, "no such user", (email.return_token,))
-            self.in_support(record_bounce, report, self.billing.clock)
-        await self.exchange()
-
-
-@contextmanager
-def posting(billing, folder) -> Iterator[Post]:
-    (folder / "seller.yaml").write_text(SELLER)
-    rules = structs.replace(RULES, seller_file=folder / "seller.yaml")
-    put(billing, email="biling@muster.example")
-    billing.start()
-    billing.issue("2025-01-01", rules)
-    with support_database("sqlite", folder) as support, serve_api(support, billing.clock) as url:
-        yield Post(billing, rules, support, url)
-
-
-@pytest.fixture
-def post(billing, tmp_path_factory):
-    with posting(billing, tmp_path_factory.mktemp("support")) as post:
-        yield post
 
 
 def state(http):

@@ -12,8 +12,8 @@ from services.billing.invoices.credit_notes import list_credit_notes
 from services.billing.invoices.documents.pdf import render_pdf
 from services.billing.invoices.store import read_document
 from services.billing.subscriptions.store import set_invoice_from
-from tests.services.billing.invoices.test_invoice_documents import scan_qr_code
 from tests.services.billing.kit.basics import ON_BOTH, Billing, credit
+from tests.services.billing.kit.invoice_documents import scan_qr_code
 from tests.services.billing.kit.invoice_kinds import SELLER
 from tests.services.billing.kit.seller import issue_credit_note, move_to, rules_with_seller, taxed
 

@@ -10,9 +10,9 @@ from services.billing.invoices.store import read_document
 from services.support.email.sending.outbox import get_email
 from services.support.email.sending.smtp_client import Accepted, Refused
 from shared.database import write_transaction
-from tests.services.billing.invoices.test_invoice_documents import put
-from tests.services.billing.invoices.test_undelivered_invoices import NUMBER, post
 from tests.services.billing.kit.basics import ON_BOTH
+from tests.services.billing.kit.invoice_documents import put
+from tests.services.billing.kit.invoice_emails import NUMBER, post
 
 __all__ = ["post"]
 

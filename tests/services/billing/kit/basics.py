@@ -7,11 +7,12 @@ from contextlib import AbstractContextManager
 from datetime import date
 from hashlib import sha256
 from pathlib import Path
-from typing import Concatenate
+from typing import Any, Concatenate
 from unittest.mock import Mock, patch
 from uuid import uuid4
 
 import pytest
+from fastapi.testclient import TestClient
 from sqlalchemy import Connection, Engine, Row, select
 
 from garant.client.billing.customers import Customer
@@ -31,6 +32,7 @@ from garant.events import (
 )
 from garant.events.codec import encode
 from garant.money import format_amount, parse_amount
+from services.billing import metrics
 from services.billing.credits.balances import compute_balances
 from services.billing.credits.claims.store import Claim, record_claim
 from services.billing.credits.holds.decisions import decide_declines
@@ -312,3 +314,33 @@ def month_closed(month: str, subscription: str = "S-1") -> MonthClosed:
     """A record of sla.months: nothing was down in `month`."""
     position = JournalPosition(0, 7, 0, "00")
     return MonthClosed("A-1", subscription, month, 1, 1, 0, 0, 0, "100.000", True, "2023-02-02", position)
+
+
+STARTED = {
+    "account": "A-1",
+    "subscription": "S-1",
+    "deployment": "cloud",
+    "targets": ["T-1"],
+    "price": "1200.00",
+    "currency": "CHF",
+    "term": "year",
+    "starts_on": "2025-01-01",
+    "language": "fr",
+}
+
+
+def start(http: TestClient, subscription: str = "S-1", **fields: Any) -> None:
+    response = http.post("/subscriptions", json={**STARTED, "subscription": subscription, **fields})
+    assert response.status_code == 201, response.text
+
+
+def gauge(name: str, **labels: str) -> float | None:
+    return metrics.REGISTRY.get_sample_value(f"garant_billing_{name}", labels)
+
+
+def raise_and_cancel(billing: Billing, rules: InvoicingRules = RULES, ends_on: str = "2026-01-01") -> None:
+    """1,200 a year, 1,800 from June 2025; the cancellation is recorded on 15 January 2026."""
+    billing.start()
+    billing.issue("2025-01-01", rules)
+    billing.change_price("2025-06-01", "1800.00")
+    billing.cancel(ends_on)

@@ -11,11 +11,13 @@ from fastapi import FastAPI
 from sqlalchemy import Engine
 
 from garant.client import BILLING, STATUS, SUPPORT
+from garant.client.support.profile import Brand
 from garant.time import DAY
 from services.billing.api import build_api
 from services.billing.app import issue_and_update_gauges
 from services.billing.customers.parties import InvoicingRules
 from services.billing.invoices.store import Invoice, read_invoice
+from services.billing.tables import BRANDS
 from services.support.api import build_api as build_support_api
 from services.support.settings import SupportSettings
 from shared.customer_import.customer_names import generate_id
@@ -25,6 +27,8 @@ from shared.customer_import.run_import import ImportChoices, Services, apply_imp
 from shared.customer_import.sheet import SheetOptions, read_mapped_sheet
 from shared.terms.plan_names import fetch_plans
 from tests.cli.kit.commands import TOKEN, run, serve_api
+from tests.kit.plans import with_plans
+from tests.kit.stored_terms import store_terms
 from tests.services.billing.kit.basics import Billing
 from tests.services.billing.kit.seller import rules_with_seller
 from tests.services.support.kit.basics import support_database
@@ -103,3 +107,29 @@ def id_of(name: str) -> str:
 def codes(report: Report) -> list[list[str]]:
     """The codes of each row's problems and warnings."""
     return [[one.code for one in (*row.problems, *row.warnings)] for row in report.rows]
+
+
+SHEETS = Path(__file__).parents[1] / "imports" / "sheets"
+
+
+def read(text, zone="Europe/Zurich", **options):
+    return read_mapped_sheet(SheetColumns(text.encode(), lambda: True), SheetOptions(zone, **options))
+
+
+def stored(*fields):
+    return {one["subscription"]: tuple(map(one.get, fields)) for one in BILLING.get_all("/subscriptions")}
+
+
+NAMED = "Company,Price,Billing period,Start date"
+
+
+def address(account, *fields):
+    return tuple(map(BILLING.get(f"/customers/{account}").get, fields))
+
+
+BRITISH = (SHEETS / "british-list.csv").read_text(encoding="utf-8")
+
+
+def settle_in_britain(vendor):
+    store_terms(vendor.billing.engine, with_plans("Gold", "Custom SLA for acme"))
+    BRANDS.save(vendor.billing.engine, Brand(country="GB", currency="GBP"))

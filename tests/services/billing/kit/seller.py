@@ -2,12 +2,18 @@
 
 from __future__ import annotations
 
+from datetime import date
 from pathlib import Path
 
+import yaml
+from fastapi.testclient import TestClient
 from msgspec import structs
 
 from garant.client.billing.customers import Customer
+from garant.client.billing.seller import Seller
 from garant.money import format_amount
+from services.billing.api import build_api
+from services.billing.app import issue_and_update_gauges
 from services.billing.credits.holds.store import store_closed_months
 from services.billing.customers.parties import InvoicingRules
 from services.billing.customers.store import put_customer
@@ -15,7 +21,8 @@ from services.billing.invoices.credit_notes import issue_credit_notes
 from services.billing.invoices.documents.document import InvoiceDocument
 from services.billing.invoices.store import Invoice, read_document
 from shared.database import write_transaction
-from tests.services.billing.kit.basics import RULES, Billing, month_closed
+from tests.cli.kit.commands import TOKEN
+from tests.services.billing.kit.basics import DEFAULT_RULES, RULES, Billing, month_closed
 from tests.services.billing.kit.invoice_kinds import SELLER
 
 
@@ -47,3 +54,28 @@ def taxed(document: Invoice | InvoiceDocument) -> list[tuple[str, str | None]]:
     """The amount and rate of VAT of each line, without the rounding."""
     kept = [one for one in document.lines if getattr(one, "kind", "") != "rounding"]
     return [(format_amount(one.amount), one.vat_percent) for one in kept]
+
+
+IBAN = "CH93 0076 2011 6238 5295 7"
+
+
+def client(billing: Billing, rules: InvoicingRules = DEFAULT_RULES) -> TestClient:
+    api = build_api(billing.engine, rules, TOKEN, billing.clock, list, list)
+    return TestClient(api, headers={"Authorization": f"Bearer {TOKEN}"})
+
+
+def issue(billing: Billing) -> list[str]:
+    return issue_and_update_gauges(billing.engine, DEFAULT_RULES, billing.clock)
+
+
+def blocked(http: TestClient) -> list[tuple[str, int, str | None]]:
+    return [
+        (one["reason"], one["invoices"], one["account"]) for one in http.get("/overview").json()["blocked"]
+    ]
+
+
+QR_IBAN, DAY = "CH4431999123000889012", date(2026, 12, 23)
+
+
+def seller(**other):
+    return Seller.model_validate(yaml.safe_load(SELLER) | other)

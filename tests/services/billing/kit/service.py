@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
 from pathlib import Path
 from typing import Any
 
@@ -12,11 +12,14 @@ from pydantic import SecretStr
 
 from cli.local.ports import free_port
 from garant.client import send_request
+from garant.events.codec import encode
 from services.billing.app import serve
 from services.billing.settings import BillingSettings
 from shared.clock import Clock, wall_clock
 from shared.settings import KafkaSettings
+from shared.topics import Topic
 from tests.kit.chosen_terms import keep_terms_in_billing
+from tests.kit.ordered_producer import ordered_producer
 from tests.kit.waiting import WITHIN_S
 from tests.services.billing.kit.basics import UNTAXED_SELLER
 
@@ -76,3 +79,25 @@ async def wait_for[T](check: Callable[[], Awaitable[T]]) -> T:
             if result := await check():
                 return result
             await asyncio.sleep(0.1)
+
+
+SUBSCRIPTION = {
+    "account": "A-1",
+    "subscription": "S-1",
+    "deployment": "cloud",
+    "targets": ["T-1"],
+    "price": "1200.00",
+    "term": "year",
+    "starts_on": "2025-01-01",
+    "language": "fr",
+}
+
+
+def publish(kafka: KafkaSettings, topic: Topic, values: Iterable[object]) -> None:
+    """Publishes events, or bytes as they are, with the key of one account."""
+    producer = ordered_producer(kafka.bootstrap)
+    for value in values:
+        data = value if isinstance(value, bytes) else encode(value)
+        producer.send(kafka.topic(topic), key=b"A-1", value=data)
+    producer.flush(20)
+    producer.close()

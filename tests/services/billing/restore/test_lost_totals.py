@@ -17,9 +17,8 @@ from services.billing.restore.lost_invoices import record_lost_invoice, record_l
 from services.billing.settings import BillingSettings
 from services.billing.subscriptions.store import set_invoice_from
 from services.billing.tables import EVENT_OUTBOX
-from tests.services.billing.invoices.test_customer_pays import copy_of
 from tests.services.billing.kit.basics import CREDIT, RULES, credit, lines
-from tests.services.billing.kit.restores import Restorable
+from tests.services.billing.kit.restores import Restorable, copy_of
 from tests.services.billing.kit.seller import move_to, rules_with_seller
 
 

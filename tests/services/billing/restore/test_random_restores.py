@@ -15,11 +15,11 @@ from services.billing.credits.claims.store import Claim, record_claim
 from services.billing.credits.ledger import read_entries
 from services.billing.credits.roll_forward.store import read_rows
 from tests.kit.effort import tries
-from tests.services.billing.credits.test_roll_forward import FEBRUARY, JANUARY, go_to
-from tests.services.billing.credits.test_write_offs import LOST, issue_on, write_off
 from tests.services.billing.kit.basics import CREDIT, RULES, credit
 from tests.services.billing.kit.goodwill import give_goodwill
 from tests.services.billing.kit.restores import Restorable
+from tests.services.billing.kit.roll_forward import FEBRUARY, JANUARY, go_to
+from tests.services.billing.kit.write_offs import LOST, issue_on, write_off
 
 
 @pytest.fixture

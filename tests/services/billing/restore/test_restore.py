@@ -29,8 +29,7 @@ from services.billing.transfers.store import list_deducted, list_transfers
 from shared.database import migrate, open_engine, wall_clock, write_transaction
 from shared.kafka.blocking_reader import Record
 from tests.services.billing.kit.basics import CREDIT, ON_BOTH, RULES, Billing, billing_database, credit, lines
-from tests.services.billing.kit.restores import Restorable
-from tests.services.billing.kit.seller import close_month, move_to, rules_with_seller
+from tests.services.billing.kit.restores import Restorable, end_in_june
 from tests.system.upgrade.releases import unpack_database
 
 LOW = CreditLimits(parse_amount("50.00"), None, RULES.zone)
@@ -55,14 +54,6 @@ def deduct(it: Billing, amount: str, key: str, document: str = "INV-1") -> bool:
 def waiting_transfers(it: Billing) -> list[tuple[str, str]]:
     plan_transfers(it.engine, it.clock)
     return [(one.reference, format_amount(one.amount)) for one in it.read(list_transfers, 0, 9, waiting=True)]
-
-
-def end_in_june(it: Restorable, folder: Path) -> None:
-    it.rules = rules_with_seller(folder)
-    move_to(it, "CH")
-    it.issue("2026-01-15", it.rules)
-    it.cancel("2026-07-01")
-    close_month(it, "2026-06")
 
 
 def test_an_event_without_the_new_fields_has_the_bytes_of_the_first_release() -> None:

@@ -26,23 +26,20 @@ from services.billing.restore.hold import hold_invoicing
 from services.billing.settings import BillingSettings
 from services.billing.subscriptions.awaited_months import find_awaited_months
 from services.billing.subscriptions.store import read_subscription, record_event
-from services.billing.tables import CREDIT_OUTBOX, EVENT_OUTBOX, credit_outbox
+from services.billing.tables import EVENT_OUTBOX, credit_outbox
 from shared.database import wall_clock, write_transaction
 from shared.kafka.blocking_reader import read_topic
 from shared.settings import KafkaSettings
 from shared.topics import BILLING_CREDITS, CREDITS, MONTHS, TERMS_EVENTS
-from tests.cli.archive.test_align_database import publish as publish_outboxes
+from tests.cli.kit.archives import publish as publish_outboxes
 from tests.kit.plans import QUARTERLY, with_plans
 from tests.kit.stored_terms import store_terms
 from tests.kit.waiting import WITHIN_S
 from tests.services.billing.kit.basics import CREDIT, billing_database, credit, month_closed, started
 from tests.services.billing.kit.goodwill import give_goodwill
-from tests.services.billing.kit.restores import Restorable
+from tests.services.billing.kit.restores import PAYOUT, Restorable, lose_database
 from tests.services.billing.kit.seller import close_month, issue_credit_note, move_to, rules_with_seller
-from tests.services.billing.kit.service import Service, run_service, wait_for
-from tests.services.billing.test_service import publish
-
-PAYOUT = {"settlement": "PAY-2", "credit": CREDIT, "amount": "20.00", "reason": "by transfer"}
+from tests.services.billing.kit.service import Service, publish, run_service, wait_for
 
 
 @pytest.fixture
@@ -52,13 +49,6 @@ def it(tmp_path: Path) -> Iterator[Restorable]:
         move_to(it, "CH")
         it.start(starts_on="2025-01-01")
         yield it
-
-
-def lose_database(it: Restorable, kafka: KafkaSettings) -> None:
-    """Kafka gets all that has happened, and the database is its dump again."""
-    publish(kafka, CREDITS, [record.value for record in it.records])
-    publish_outboxes(kafka, it.engine, EVENT_OUTBOX, CREDIT_OUTBOX)
-    it.load_dump()
 
 
 async def first_answer(service: Service, method: str, path: str, body: Any = None) -> Any:

@@ -5,60 +5,11 @@ from __future__ import annotations
 from itertools import product
 
 import pytest
-from msgspec import structs
 
-from garant.money import format_amount, parse_amount
-from garant.time import HOUR, MINUTE
+from garant.money import parse_amount
+from garant.time import MINUTE
 from services.billing.restore.transfers import restore_transfers
-from services.billing.transfers.connectors.csv_file.connector import CsvConnector, CsvSettings
-from services.billing.transfers.jobs import plan_transfers, transfer_credits
-from tests.services.billing.kit.basics import CREDIT, RULES, credit
-from tests.services.billing.kit.restores import Restorable
-
-AMOUNT, DOCUMENT = 5, 8
-"""Columns of the file."""
-
-
-class Bookkeeping:
-    """Billing, and a person who works through its CSV file. Each step lasts two hours."""
-
-    def __init__(self, billing, file):
-        self.it = Restorable(billing.engine, billing.clock, structs.replace(RULES, credits_only=True))
-        self.file, self.connector = file, CsvConnector(CsvSettings(file=file))
-        self.total = self.revision = self.documents = 0
-        self.it.start()
-
-    def rows(self):
-        return [line.split(";") for line in self.file.read_text().splitlines()]
-
-    def step(self, name):
-        match name:
-            case "raise":
-                self.grant(20_00)
-            case "lower" if self.open():
-                self.grant(-self.open())
-            case "decline" | "reinstate":
-                getattr(self.it, name)()
-            case "pay" if self.open():
-                self.it.settle(CREDIT, format_amount(self.open()), f"PAY-{self.it.clock()}")
-            case "deduct half" if self.open():
-                rows, self.documents = self.rows(), self.documents + 1
-                (row,) = [one for one in rows if not one[DOCUMENT] and parse_amount(one[AMOUNT])]
-                row[AMOUNT], row[DOCUMENT] = format_amount(self.open() // 2), f"R-{self.documents}"
-                self.file.write_text("".join(";".join(one) + "\n" for one in rows))
-        for _ in range(2):
-            plan_transfers(self.it.engine, self.it.clock)
-            transfer_credits(self.it.engine, self.connector, "UTC", self.it.clock)
-            plan_transfers(self.it.engine, self.it.clock)
-            transfer_credits(self.it.engine, self.connector, "UTC", self.it.clock)
-            self.it.clock.now += HOUR
-
-    def grant(self, cents):
-        self.total, self.revision = self.total + cents, self.revision + 1
-        self.it.book(credit(format_amount(cents), total=format_amount(self.total), revision=self.revision))
-
-    def open(self):
-        return parse_amount(self.it.open_amounts()[CREDIT])
+from tests.services.billing.kit.restores import AMOUNT, DOCUMENT, Bookkeeping
 
 
 @pytest.mark.slow

@@ -20,21 +20,20 @@ from shared.database import DatabaseUnusable, open_engine, wall_clock
 from shared.database.outbox_check import DatabaseBehind
 from shared.settings import KafkaSettings
 from shared.topics import CREDITS
-from tests.cli.archive.test_align_database import publish as publish_outboxes
+from tests.cli.kit.archives import publish as publish_outboxes
 from tests.kit.chosen_terms import keep_terms_in_billing
 from tests.kit.postgres_server import PostgresServer, find_programs
 from tests.kit.waiting import WITHIN_S
 from tests.services.billing.kit.basics import CREDIT, Billing, billing_database, credit
-from tests.services.billing.kit.service import Service, make_settings, wait_for
-from tests.services.billing.restore.test_restore_at_start import PAYOUT
-from tests.services.billing.test_service import publish
+from tests.services.billing.kit.restores import PAYOUT
+from tests.services.billing.kit.service import Service, make_settings, publish, wait_for
 
 pytestmark = [pytest.mark.needs("initdb"), pytest.mark.slow]
 
 INVOICE = {"through": "2025-01-01", "subscription": "S-1"}
 
 
-class Installation(Billing):
+class RestartableBilling(Billing):
     """A subscription with a credit of 20.00, and an instance of billing that can be started on it."""
 
     def __init__(self, url: str, kafka: KafkaSettings, home: Path) -> None:
@@ -76,9 +75,9 @@ class Installation(Billing):
 
 
 @pytest.fixture
-def it(topics: KafkaSettings, tmp_path: Path) -> Iterator[Installation]:
+def it(topics: KafkaSettings, tmp_path: Path) -> Iterator[RestartableBilling]:
     with billing_database("postgresql", tmp_path) as engine:
-        it = Installation(engine.url.render_as_string(hide_password=False), topics, tmp_path)
+        it = RestartableBilling(engine.url.render_as_string(hide_password=False), topics, tmp_path)
         yield it
         it.engine.dispose()
 
@@ -95,13 +94,13 @@ def without_marks(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("shared.restore.watch.RestoreWatch._read_new_marks", lambda *_: {})
 
 
-async def is_published(it: Installation) -> bool:
+async def is_published(it: RestartableBilling) -> bool:
     return all(it.read(one.count_unsent)[0] == 0 for one in (EVENT_OUTBOX, CREDIT_OUTBOX))
 
 
 @pytest.mark.usefixtures("without_marks")
 @pytest.mark.parametrize("payer", ["this instance", "another instance"])
-async def test_a_credit_is_not_paid_again(it: Installation, payer: str) -> None:
+async def test_a_credit_is_not_paid_again(it: RestartableBilling, payer: str) -> None:
     async with it.running() as service:
         await wait_for(lambda: is_published(it))
         it.dump()
@@ -126,7 +125,7 @@ async def test_a_credit_is_not_paid_again(it: Installation, payer: str) -> None:
 
 @pytest.mark.usefixtures("without_marks")
 async def test_a_credit_that_was_paid_since_the_dump_is_not_transferred(
-    it: Installation, monkeypatch: pytest.MonkeyPatch
+    it: RestartableBilling, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     file = it.home / "credits.csv"
     monkeypatch.setenv("GARANT_BILLING_CSV_FILE", str(file))
@@ -161,7 +160,7 @@ async def test_after_a_failover_invoicing_is_paused_only_if_an_invoice_is_lost(
     """The invoice deducts no credit, so Kafka has no event of it. The service exits with its
     connections, and never sees the database that has lost it."""
     server.archive_wal()
-    it = Installation(server.url, topics, tmp_path)
+    it = RestartableBilling(server.url, topics, tmp_path)
     async with it.running() as service:
         await service.request("POST", "/subscriptions/S-1/settlements", PAYOUT)
         await wait_for(lambda: is_published(it))

@@ -6,12 +6,11 @@ from garant.time import DAY
 from services.billing.credits.roll_forward.store import read_rows
 from services.billing.restore.database import restore_database
 from services.billing.settings import BillingSettings
-from tests.services.billing.credits.test_roll_forward import FEBRUARY, JANUARY, figures, go_to, rows
-from tests.services.billing.credits.test_write_offs import LOST, issue_on, write_off
 from tests.services.billing.kit.basics import CREDIT, RULES, credit
 from tests.services.billing.kit.consumers import CREDITS_ONLY
-from tests.services.billing.kit.restores import Restorable
-from tests.services.billing.restore.test_restore_at_start import lose_database
+from tests.services.billing.kit.restores import Restorable, lose_database
+from tests.services.billing.kit.roll_forward import FEBRUARY, JANUARY, figures, go_to, rows
+from tests.services.billing.kit.write_offs import LOST, issue_on, write_off
 
 
 @pytest.fixture

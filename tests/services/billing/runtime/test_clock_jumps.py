@@ -8,7 +8,6 @@ from pathlib import Path
 import pytest
 
 from garant.time import DAY, HOUR, parse_instant
-from services.billing import metrics
 from services.billing.restore.invoices import confirm_restore
 from services.billing.runtime.clock_jumps import check_clock
 from services.billing.tables import credit_transfers
@@ -16,6 +15,7 @@ from shared.database import write_transaction
 from shared.settings import KafkaSettings
 from tests.kit.waiting import until
 from tests.services.billing.kit.basics import Billing, credit
+from tests.services.billing.kit.rounds import jump_s, let_rounds_pass
 from tests.services.billing.kit.service import run_service, wait_for
 from tests.services.status.kit.basics import rows
 
@@ -23,17 +23,6 @@ from tests.services.status.kit.basics import rows
 def trusts(billing: Billing, passed_ms: int = 0, max_hours: int = 24) -> bool:
     billing.clock.now += passed_ms
     return check_clock(billing.engine, billing.clock, max_hours)
-
-
-def jump_s() -> float:
-    return metrics.REGISTRY.get_sample_value("garant_billing_clock_jump_seconds") or 0
-
-
-async def let_rounds_pass() -> None:
-    """Returns once several rounds of billing have found the jump."""
-    for _ in range(8):
-        metrics.CLOCK_JUMP.set(0)
-        await until(jump_s)
 
 
 def test_a_jump_of_a_day_is_doubted_until_the_clock_is_corrected(billing: Billing) -> None:

@@ -9,12 +9,9 @@ from services.billing.runtime import work_poller
 from services.billing.tables import counters
 from tests.kit.waiting import WITHIN_S
 from tests.services.billing.kit.basics import ON_BOTH
+from tests.services.billing.kit.rounds import only_the_poller_wakes
 
-
-@pytest.fixture(autouse=True)
-def only_the_poller_wakes(monkeypatch):
-    monkeypatch.setattr(work_poller, "_POLL_EVERY_S", 0.02)
-    monkeypatch.setattr(work_poller, "_LONGEST_WAIT_S", 3_600)
+__all__ = ["only_the_poller_wakes"]
 
 
 @ON_BOTH

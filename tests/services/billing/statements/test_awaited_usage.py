@@ -12,9 +12,9 @@ from shared.calendar import local_date
 from shared.requests.billing.subscriptions import EnterUsage
 from tests.kit.stored_terms import store_terms
 from tests.services.billing.kit.basics import ON_BOTH, RULES, credit
+from tests.services.billing.kit.customer_emails import attached, words
+from tests.services.billing.kit.customer_emails import post as post
 from tests.services.billing.kit.goodwill import give_goodwill
-from tests.services.billing.statements.test_customer_emails import attached, words
-from tests.services.billing.statements.test_customer_emails import post as post
 from tests.services.sla.kit.other_terms import promise, publish, uptime
 from tests.services.sla.kit.story import corrected, started
 

@@ -4,17 +4,12 @@ import re
 from unittest.mock import AsyncMock
 
 import pytest
-from fastapi.testclient import TestClient
 from msgspec.structs import replace
 from sqlalchemy import delete
 
 from garant.client.billing.statements import Statement
 from garant.client.support.contacts import Contact
-from garant.terms import BUILT_IN, Termination
-from services.billing.api import build_api
-from services.billing.conditions import find_conditions
 from services.billing.customers.email_switches import skip_after_restore
-from services.billing.statements.emails import jobs
 from services.billing.statements.emails.changes import find_changes, summarize
 from services.billing.tables import counters, sent_statements
 from services.status.unconfirmed.downtime import ReportedSpan
@@ -23,62 +18,17 @@ from services.support.email.sending.smtp_client import Accepted, Refused
 from services.support.notifications import customer_emails
 from shared.database import write_transaction
 from tests.cli.kit.commands import TOKEN, garant, garant_json, serve_api
-from tests.kit.stored_terms import store_terms
 from tests.services.audit.kit.exclusions import CAUSE, excluded, withdrawn
 from tests.services.billing.kit.basics import ON_BOTH, RULES, credit
+from tests.services.billing.kit.corrected_statements import PATH, Desk, desk
+from tests.services.billing.kit.customer_emails import NOVEMBER, attached, words
 from tests.services.billing.kit.statement_services import closed_port, statement_services
-from tests.services.billing.statements.test_customer_emails import NOVEMBER, Post, attached, words
 from tests.services.console.kit.console import form_token, new_console, sign_in
-from tests.services.sla.kit.other_terms import publish
-from tests.services.sla.kit.story import corrected, instant
+from tests.services.sla.kit.story import instant
 from tests.services.sla.kit.support_story import answered, opened
 from tests.services.support.kit import basics as support_helper
 
-PATH = "/customer-emails/outdated-statements"
-TERMS = replace(BUILT_IN, uptime=replace(BUILT_IN.uptime, termination=(Termination(2, 2),)))
-
-
-class Desk(Post):
-    """Statements are on, and two missed months in a row give the right to terminate."""
-
-    def __init__(self, services):
-        store_terms(services.billing.engine, TERMS, "t")
-        services.story.record(publish(TERMS))
-        super().__init__(services)
-        self.switch(statements=True)
-        self.api = build_api(self.billing.engine, RULES, TOKEN, self.billing.clock, list, list)
-        self.http = TestClient(self.api, headers={"Authorization": f"Bearer {TOKEN}"})
-
-    async def send_november(self):
-        self.close_november()
-        assert await self.send()
-
-    def correct(self, state, until="09:00"):
-        self.services.story.record(corrected("2026-11-25 00:00", f"2026-11-25 {until}", state))
-        self.services.catch_up()
-
-    async def outdated(self, *round):
-        """The changes of each month after a round of billing's job, which must send nothing."""
-        assert not await self.send(*round)
-        return {
-            row["month"]: {change["kind"]: (change["before"], change["after"]) for change in row["changes"]}
-            for row in self.http.get(PATH).json()
-        }
-
-    def decide(self, action, **chosen):
-        return len(self.http.post(f"{PATH}/{action}", json=chosen).json()["statements"])
-
-    def is_told(self):
-        return "statements_outdated" in dict(
-            find_conditions(self.billing.engine, RULES, None, self.billing.clock)
-        )
-
-
-@pytest.fixture
-def desk(billing, tmp_path_factory, monkeypatch):
-    monkeypatch.setattr(jobs, "_LONGEST_REST_S", 0)
-    with statement_services(billing, tmp_path_factory.mktemp("support")) as services:
-        yield Desk(services)
+__all__ = ["desk"]
 
 
 @ON_BOTH

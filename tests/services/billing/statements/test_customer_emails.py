@@ -7,112 +7,41 @@ from email import message_from_bytes, policy
 
 import pytest
 from msgspec.structs import replace
-from sqlalchemy import select, update
+from sqlalchemy import update
 
 from garant.client import send_request
 from garant.client.support.contacts import Contact
 from garant.client.support.profile import Brand
 from garant.events import CreditApproved
-from garant.time import MINUTE
 from services.billing import metrics
 from services.billing.app import serve
 from services.billing.credits.claims.store import Claim, record_claim
 from services.billing.credits.email_queue import queue_credits
 from services.billing.credits.offsets import offset_credits
-from services.billing.customers.email_switches import read_switches, set_switch, skip_after_restore
+from services.billing.customers.email_switches import read_switches, skip_after_restore
 from services.billing.runtime.clock_jumps import check_clock
-from services.billing.statements.emails import jobs as sender
 from services.billing.statements.emails import statements
 from services.billing.subscriptions.products import store_products
 from services.billing.subscriptions.store import record_event
 from services.billing.tables import BRANDS, email_switches
-from services.support.contacts.contacts import put_contact
 from services.support.notifications import customer_emails
 from services.support.subscriptions.store import apply_subscription_events
-from services.support.tables import outgoing_emails
 from services.support.tickets.people.erase_contact import erase_contact
 from shared.database import write_transaction
 from tests.kit.broken_steps import break_for, retry_set_aside
-from tests.services.billing.invoices.test_invoice_documents import text_of
 from tests.services.billing.kit.basics import DEFAULT_RULES, ON_BOTH, credit
+from tests.services.billing.kit.customer_emails import NOVEMBER, attached, post, words
 from tests.services.billing.kit.goodwill import give_goodwill, take_goodwill_back
+from tests.services.billing.kit.invoice_documents import text_of
 from tests.services.billing.kit.released_database import upgraded_billing
+from tests.services.billing.kit.rounds import let_rounds_pass
 from tests.services.billing.kit.service import make_settings, run_service, wait_for
-from tests.services.billing.kit.statement_services import PORTAL, statement_services
-from tests.services.billing.runtime.test_clock_jumps import let_rounds_pass
+from tests.services.billing.kit.statement_services import PORTAL
 from tests.services.sla.kit.story import corrected, started
 from tests.services.sla.kit.support_story import opened
 from tests.services.support.kit.basics import TOKEN, add_subscription, open_ticket
 
-CONTACTS = (
-    Contact("C-1", "A-1", ("anna@customer.example",), "Anna", "en"),
-    Contact("C-2", "B-1", ("carla@other.example",), "Carla", "de"),
-    Contact("C-3", "A-1", ("quiet@customer.example",), "Quiet", "fr", notifications=False),
-)
-NOVEMBER = "S-1/uptime/2026-11"
-
-
-class Post:
-    """A-1 has S-1 since 1 November 2026, and both emails are off."""
-
-    def __init__(self, services):
-        self.services, self.billing, self._seen = services, services.billing, set()
-        self.switch(statements=False, credits=False)
-        services.subscribe(started())
-        for one in CONTACTS:
-            self.add(one)
-
-    def add(self, contact):
-        self.services.in_support(put_contact, contact, self.billing.clock)
-
-    def in_billing(self, step, *args):
-        with write_transaction(self.billing.engine) as connection:
-            step(connection, *args)
-
-    def switch(self, **kinds):
-        for kind, is_on in kinds.items():
-            self.in_billing(set_switch, kind, is_on, self.billing.clock())
-
-    def close_november(self):
-        self.services.story.observe("2026-11-01 00:00", "2026-12-01 00:00")
-        self.services.pass_time("2026-12-01 07:00")
-
-    def stored(self):
-        query = select(outgoing_emails).where(outgoing_emails.c.purpose.in_(("statement", "credit")))
-        return self.services.in_support(lambda connection: connection.execute(query).all())
-
-    async def send(self, after_minutes=10, rules=DEFAULT_RULES):
-        """The new emails, by contact."""
-        billing = self.billing
-        billing.clock.now += after_minutes * MINUTE
-        await sender.send_due_emails(
-            billing.engine, rules, self.services.sources, billing.clock, lambda: None
-        )
-        new = [one for one in self.stored() if one.id not in self._seen]
-        self._seen |= {one.id for one in new}
-        assert len({one.contact for one in new}) == len(new)
-        return {one.contact: message_from_bytes(one.data, policy=policy.default) for one in new}
-
-    async def text(self):
-        """Of the one new email."""
-        (email,) = (await self.send()).values()
-        return words(email)
-
-
-def words(email):
-    return " ".join(f"{email['Subject']} {email.get_body('plain').get_content()}".split())
-
-
-def attached(email):
-    (file,) = email.iter_attachments()
-    return text_of(file.get_content())
-
-
-@pytest.fixture
-def post(billing, tmp_path_factory, monkeypatch):
-    monkeypatch.setattr(sender, "_LONGEST_REST_S", 0)
-    with statement_services(billing, tmp_path_factory.mktemp("support")) as services:
-        yield Post(services)
+__all__ = ["post"]
 
 
 @ON_BOTH

@@ -4,8 +4,8 @@ import pytest
 
 from tests.cli.kit.commands import garant, refusal, serve_api
 from tests.services.billing.kit.basics import credit
-from tests.services.billing.statements.test_corrections import desk  # noqa: F401
-from tests.services.billing.statements.test_customer_emails import NOVEMBER, attached, post, words  # noqa: F401
+from tests.services.billing.kit.corrected_statements import desk  # noqa: F401
+from tests.services.billing.kit.customer_emails import NOVEMBER, attached, post, words  # noqa: F401
 
 REASON = "Invoices 7 & 8 are <b>overdue</b> {since} #May"
 

@@ -5,14 +5,14 @@ from msgspec.structs import replace
 from garant.events import TicketClosed
 from garant.terms import BUILT_IN, Severities, SeverityWords, Termination, Texts
 from tests.kit.stored_terms import store_terms
-from tests.services.billing.credits.test_late_and_capped_credits import capped_terms, late
-from tests.services.billing.credits.test_quoted_figures import TIERED
+from tests.services.billing.kit.capped_credits import capped_terms, late
+from tests.services.billing.kit.restated_figures import TIERED
 from tests.services.billing.kit.statement_services import statement_services
-from tests.services.billing.statements.test_statements import close_november, read
+from tests.services.billing.kit.statements import close_november, read
+from tests.services.sla.kit.held_batches import counted
 from tests.services.sla.kit.other_terms import publish
 from tests.services.sla.kit.story import instant, started
 from tests.services.sla.kit.support_story import answered, opened, severity
-from tests.services.sla.projections.measures.test_failed_requests import counted
 
 
 def test_it_says_what_each_promise_came_to(billing, tmp_path_factory):

@@ -10,13 +10,10 @@ from services.billing.statements import pdf
 from services.billing.statements.credits import list_credits
 from services.billing.statements.emails.changes import summarize
 from services.billing.statements.statement import Statement
-from tests.services.billing.statements.test_statements import (  # noqa: F401
-    NOVEMBER,
-    OUTAGE,
-    close_november,
-    services,
-    text_of,
-)
+from tests.services.billing.kit.invoice_documents import text_of
+from tests.services.billing.kit.statements import NOVEMBER, OUTAGE, close_november, services
+
+__all__ = ["services"]
 
 OF_CREDIT = "A-1", "S-1", "S-1/uptime/2026-11"
 BOOKED = "CHF", parse_instant("2026-12-02T10:00:00.000Z"), "uptime", "2026-11"
@@ -39,7 +36,7 @@ def test_an_undone_settlement_is_left_out(amount):
     assert [(one.outcome, one.amount) for one in credit.parts] == [("open", 50_00)]
 
 
-def test_each_kind_of_settlement_has_its_words_and_outdates_no_statement(services):  # noqa: F811
+def test_each_kind_of_settlement_has_its_words_and_outdates_no_statement(services):
     close_november(services, OUTAGE)
     statement = Statement(**services.http.get(NOVEMBER).json())
     statement.credits = credits_after()

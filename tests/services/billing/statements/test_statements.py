@@ -20,38 +20,20 @@ from services.billing.statements.wording import statement_locale
 from services.billing.tables import BRANDS
 from shared.web.support_client import SupportClient
 from tests.cli.kit.commands import garant, refusal, run, serve_api
-from tests.services.audit.evidence.test_evidence_check import check, evidence
-from tests.services.billing.customers.test_seller_abroad import BARE, client
-from tests.services.billing.invoices.test_invoice_documents import put, text_of
+from tests.services.audit.kit.signed_files import check, evidence
 from tests.services.billing.kit.basics import DEFAULT_RULES, credit
 from tests.services.billing.kit.goodwill import give_goodwill, take_goodwill_back
+from tests.services.billing.kit.invoice_documents import put, text_of
 from tests.services.billing.kit.invoice_kinds import SELLER
-from tests.services.billing.kit.statement_services import closed_port, statement_services
-from tests.services.sla.kit.story import changed, corrected, instant, lasting, started
+from tests.services.billing.kit.seller import client
+from tests.services.billing.kit.seller_abroad import BARE
+from tests.services.billing.kit.statement_services import closed_port
+from tests.services.billing.kit.statements import NOVEMBER, OUTAGE, STATEMENTS, close_november, read, services
+from tests.services.sla.kit.story import changed, corrected, instant, lasting
 from tests.services.sla.kit.support_story import answered, logged, opened
 from tests.services.support.kit.basics import add_customers, open_ticket
 
-STATEMENTS = "/accounts/A-1/statements"
-NOVEMBER = f"{STATEMENTS}/2026-11"
-OUTAGE = ("2026-11-20 08:00", "2026-11-20 13:00")
-
-
-@pytest.fixture
-def services(billing, tmp_path_factory):
-    with statement_services(billing, tmp_path_factory.mktemp("support")) as services:
-        services.subscribe(started())
-        yield services
-
-
-def close_november(services, *outages):
-    services.story.observe("2026-11-01 00:00", "2026-12-01 00:00", *outages)
-    services.pass_time("2026-12-01 07:00")
-
-
-def read(http, path=NOVEMBER, language="en"):
-    answer = http.get(f"{path}/pdf", params={"language": language} if language else {})
-    assert answer.status_code == 200, answer.text
-    return text_of(answer.content)
+__all__ = ["services"]
 
 
 def test_it_has_uptime_outages_responses_work_and_credits(services, billing, tmp_path):

@@ -10,7 +10,7 @@ from shared.database import insert_missing, write_transaction
 from tests.kit.stored_terms import store_terms
 from tests.services.billing.kit.basics import ON_BOTH
 from tests.services.billing.kit.statement_services import statement_services
-from tests.services.billing.statements.test_statements import (
+from tests.services.billing.kit.statements import (
     NOVEMBER,
     OUTAGE,
     STATEMENTS,

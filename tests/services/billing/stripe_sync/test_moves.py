@@ -6,7 +6,7 @@ from datetime import date, timedelta
 import pytest
 
 from services.billing.subscriptions.store import read_subscriptions
-from tests.services.billing.stripe_sync.conftest import seconds
+from tests.services.billing.kit.stripe_vendor import seconds
 
 BACKDATED = {"start_date": seconds("01-15"), "billing_cycle_anchor": seconds("02-15")}
 WAYS = {

@@ -6,7 +6,7 @@ from garant.events import SubscriptionChanged
 from garant.money import format_amount
 from services.billing.customers.store import read_customer
 from services.billing.subscriptions.store import record_event
-from tests.services.billing.stripe_sync.conftest import seconds
+from tests.services.billing.kit.stripe_vendor import seconds
 
 TIERS = [{"up_to": 5, "unit_amount": 10_00, "flat_amount": 3_00}, {"up_to": None, "unit_amount": 8_00}]
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.services.billing.stripe_sync.conftest import seconds
+from tests.services.billing.kit.stripe_vendor import seconds
 
 
 @pytest.mark.parametrize("read_by", ["events", "comparisons", "the first comparison"])

@@ -9,11 +9,9 @@ from fastapi.testclient import TestClient
 
 from services.billing.api import build_api
 from tests.cli.kit.commands import TOKEN
-from tests.services.billing.customers.test_stored_seller import client
-from tests.services.billing.kit.basics import ON_BOTH, Billing
+from tests.services.billing.kit.basics import ON_BOTH, Billing, start
 from tests.services.billing.kit.invoice_kinds import SELLER
-from tests.services.billing.kit.seller import rules_with_seller
-from tests.services.billing.test_api import start
+from tests.services.billing.kit.seller import client, rules_with_seller
 
 
 @ON_BOTH

@@ -25,10 +25,18 @@ from tests.kit.databases import SetClock, empty_url
 from tests.kit.plans import NO_UPTIME, QUARTERLY, with_plans
 from tests.kit.stored_terms import store_terms
 from tests.kit.target_list import serve_targets
-from tests.services.billing.kit.basics import ON_BOTH, RULES, Billing, credit, month_closed, started
+from tests.services.billing.kit.basics import (
+    ON_BOTH,
+    RULES,
+    STARTED,
+    Billing,
+    credit,
+    month_closed,
+    start,
+    started,
+)
 from tests.services.billing.kit.seller import move_to, rules_with_seller
 from tests.services.billing.kit.short_outage import publish_short_outage
-from tests.services.billing.test_api import STARTED, start
 from tests.system.upgrade.releases import load_dump, unpack_database
 
 AS_UP = Plan(uptime=replace(QUARTERLY.uptime, maintenance=Maintenance(True, 48, counts_as_up=True)))

@@ -25,8 +25,7 @@ from tests.kit.chosen_terms import keep_terms_in_billing
 from tests.kit.databases import SetClock, migrated_database
 from tests.kit.stored_terms import store_terms
 from tests.services.billing.kit.basics import ADDRESS, credit
-from tests.services.billing.kit.service import Service, make_settings, wait_for
-from tests.services.billing.test_service import SUBSCRIPTION, publish
+from tests.services.billing.kit.service import SUBSCRIPTION, Service, make_settings, publish, wait_for
 from tests.services.support.kit.basics import support_database
 
 AUCKLAND = replace(BUILT_IN, zone="Pacific/Auckland")

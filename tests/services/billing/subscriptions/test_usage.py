@@ -4,7 +4,6 @@ import asyncio
 from datetime import date
 
 import pytest
-from msgspec.structs import replace
 
 from garant.events import UsageCharged
 from garant.events.codec import encode
@@ -13,7 +12,6 @@ from garant.money import Amount
 from garant.time import DAY, Instant, plausible_instant
 from services.billing.conditions import find_conditions
 from services.billing.credits.goodwill import plan_goodwill
-from services.billing.credits.holds.store import store_closed_months
 from services.billing.credits.quiet_period import find_quiet_periods
 from services.billing.invoices.store import read_document
 from services.billing.subscriptions.published import store_published, store_published_usage
@@ -22,15 +20,14 @@ from services.billing.tables import EVENT_OUTBOX
 from shared.kafka.blocking_reader import Record, read_topic
 from shared.requests.billing.credits import GiveGoodwill
 from shared.topics import DEAD_LETTERS, SUBSCRIPTION_EVENTS
-from tests.cli.archive.test_align_database import publish as publish_outbox
+from tests.cli.kit.archives import publish as publish_outbox
 from tests.kit import librdkafka
-from tests.services.billing.credits.test_delayed_credits import refunds
-from tests.services.billing.credits.test_write_offs import LOST
-from tests.services.billing.kit.basics import CREDIT, ON_BOTH, RULES, credit, month_closed, started
+from tests.services.billing.kit.basics import CREDIT, ON_BOTH, RULES, credit, start, started
+from tests.services.billing.kit.connectors import ACCEPTED, UNAVAILABLE, webhook  # noqa: F401
+from tests.services.billing.kit.missed_months import miss
 from tests.services.billing.kit.seller import close_month, move_to, rules_with_seller
 from tests.services.billing.kit.service import run_service, wait_for
-from tests.services.billing.test_api import start
-from tests.services.billing.transfers.test_connectors import ACCEPTED, UNAVAILABLE, webhook  # noqa: F401
+from tests.services.billing.kit.write_offs import LOST, refunds
 
 NOVEMBER = date(2025, 11, 1)
 
@@ -61,11 +58,6 @@ def record(event, at, partition=0):
 
 def conditions(billing):
     return dict(find_conditions(billing.engine, RULES, None, billing.clock))
-
-
-def miss(billing, month, **figures):
-    closed = replace(month_closed(month), **{"met": False} | figures)
-    store_closed_months(billing.engine, [closed], "sla.credits/0", -1)
 
 
 @ON_BOTH

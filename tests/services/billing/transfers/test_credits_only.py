@@ -2,52 +2,31 @@
 
 from __future__ import annotations
 
-import re
 import subprocess
 import sys
-from collections.abc import Iterator
 from datetime import date
 from pathlib import Path
-from typing import Any
 
 import pytest
-from msgspec import structs
-from sqlalchemy import select
 
 from garant.errors import InvalidRequest
-from garant.events import BillingEvent, CreditApproved
-from garant.events.codec import decode_billing_event
+from garant.events import CreditApproved
 from garant.money import Amount, format_amount, parse_amount
-from services.billing.api import build_api
 from services.billing.credits.ledger import read_entries
-from services.billing.credits.limits import CreditLimits
 from services.billing.invoices.settlements import settle_credit
-from services.billing.tables import credit_events
 from services.billing.transfers.jobs import plan_transfers
-from shared.calendar import local_date
-from tests.cli.kit.commands import TOKEN, garant, garant_json, serve_api
-from tests.services.billing.kit.basics import CREDIT, ON_BOTH, RULES, Billing, credit
+from tests.cli.kit.commands import garant, garant_json
+from tests.services.billing.kit.basics import CREDIT, ON_BOTH, Billing, credit
+from tests.services.billing.kit.credits_only import (
+    LOW,
+    DocumentedProgram,
+    approved,
+    events,
+    program,
+)
 from tests.services.billing.kit.customer_year import bill_year
 
-GUIDE = Path(__file__).parents[4] / "docs" / "how-to" / "other-billing-systems.md"
-CREDITS_ONLY = structs.replace(RULES, credits_only=True)
-LOW = CreditLimits(parse_amount("50.00"), None, "Europe/Zurich")
-
-
-def events(billing: Billing) -> list[BillingEvent]:
-    """What was published on billing.credits."""
-    rows = billing.read(
-        lambda one: one.execute(select(credit_events.c.event).order_by(credit_events.c.sequence))
-    )
-    return [decode_billing_event(text.encode()) for text in rows.scalars()]
-
-
-def approved(billing: Billing) -> list[tuple[int, str, str]]:
-    return [
-        (one.revision, format_amount(one.amount), format_amount(one.total))
-        for one in events(billing)
-        if isinstance(one, CreditApproved)
-    ]
+__all__ = ["program"]
 
 
 @ON_BOTH
@@ -128,41 +107,6 @@ class OwnInvoices:
 
     def deducted(self) -> int:
         return self.total
-
-
-class DocumentedProgram:
-    """The program in the guide, with an invoicing system that keeps its lines in memory."""
-
-    def __init__(self, billing: Billing) -> None:
-        self.billing = billing
-        self.lines: dict[str, tuple[str, str]] = {}
-        self.invoice = ""
-        (self.source,) = re.findall(r"```python\n(.*?)```", GUIDE.read_text(), re.S)
-
-    def deduct(self, account: str, reference: str, amount: str, currency: str) -> tuple[str, str, str]:
-        assert (account, currency) == ("A-1", "CHF")
-        document, amount = self.lines.setdefault(reference, (self.invoice, amount))
-        return document, str(local_date(self.billing.clock(), RULES.zone)), amount
-
-    def issue_invoice(self, day: date) -> None:
-        self.invoice = f"INV-{day}"
-        plan_transfers(self.billing.engine, self.billing.clock)
-        program: dict[str, Any] = {"__name__": "program"}
-        exec(compile(self.source, str(GUIDE), "exec"), program)  # noqa: S102
-        program["deduct"] = self.deduct
-        program["deduct_open_credits"]()
-
-    def settle_rest(self) -> None:
-        self.issue_invoice(date(2024, 10, 2))
-
-    def deducted(self) -> int:
-        return sum(parse_amount(amount) for _, amount in self.lines.values())
-
-
-@pytest.fixture
-def program(billing: Billing) -> Iterator[DocumentedProgram]:
-    with serve_api(build_api(billing.engine, CREDITS_ONLY, TOKEN, billing.clock, list, list), "billing"):
-        yield DocumentedProgram(billing)
 
 
 def test_a_year_with_our_own_invoices(billing: Billing) -> None:

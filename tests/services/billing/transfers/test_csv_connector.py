@@ -16,7 +16,7 @@ from services.billing.transfers.connectors.connector import CreditLine, CreditWa
 from services.billing.transfers.connectors.csv_file.spreadsheet import parse_cell_amount
 from shared.database import write_transaction
 from tests.services.billing.kit.basics import CREDIT, credit
-from tests.services.billing.transfers.test_connectors import Spreadsheet, transfer
+from tests.services.billing.kit.connectors import Spreadsheet, transfer
 
 HEADER = "reference;account;subscription;text;service_date;amount;currency;kind;document"
 

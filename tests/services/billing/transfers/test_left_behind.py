@@ -13,7 +13,7 @@ from services.billing.transfers.jobs import transfer_credits
 from services.billing.transfers.store import list_transfers
 from shared.database import write_transaction
 from tests.services.billing.kit.basics import CREDIT, ON_BOTH, credit
-from tests.services.billing.transfers.test_connectors import Spreadsheet, transfer
+from tests.services.billing.kit.connectors import Spreadsheet, transfer
 
 DECISION = {"credit": CREDIT, "to_new_system": True}
 

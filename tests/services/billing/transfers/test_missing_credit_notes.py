@@ -14,7 +14,7 @@ from services.billing.transfers.webhook_upserts import decide_webhook_upserts
 from shared.calendar import local_date
 from shared.database import write_transaction
 from tests.services.billing.kit.basics import CREDIT, ON_BOTH, RULES, credit
-from tests.services.billing.transfers.test_connectors import ACCEPTED, UNAVAILABLE, UNKNOWN, webhook  # noqa: F401
+from tests.services.billing.kit.connectors import ACCEPTED, UNAVAILABLE, UNKNOWN, webhook  # noqa: F401
 
 
 @pytest.fixture

@@ -13,9 +13,8 @@ from services.billing.restore.invoices import is_restore_unconfirmed
 from services.billing.transfers.jobs import plan_transfers
 from shared.database import write_transaction
 from tests.cli.kit.commands import TOKEN, garant, garant_json, serve_api
-from tests.services.billing.invoices.test_final_invoices import raise_and_cancel
-from tests.services.billing.kit.basics import CREDIT, credit, lines
-from tests.services.billing.transfers.test_credits_only import CREDITS_ONLY
+from tests.services.billing.kit.basics import CREDIT, credit, lines, raise_and_cancel
+from tests.services.billing.kit.credits_only import CREDITS_ONLY
 
 PRICE = "S-1/price/2025-01-01"
 

@@ -13,8 +13,8 @@ from services.billing.credits.limits import CreditLimits
 from services.billing.transfers.connectors.connector import CreditWaits, SystemFailed
 from services.billing.transfers.connectors.upserting import Upserting
 from tests.services.billing.kit.basics import CREDIT, ON_BOTH, RULES
+from tests.services.billing.kit.connectors import ACCEPTED, webhook  # noqa: F401
 from tests.services.billing.kit.consumers import TotalsConsumer, UpsertingConsumer, Vendor
-from tests.services.billing.transfers.test_connectors import ACCEPTED, webhook  # noqa: F401
 
 FIRST, SECOND, OTHER = f"{CREDIT}#1", f"{CREDIT}#1.2", "S-1/uptime/2025-12"
 

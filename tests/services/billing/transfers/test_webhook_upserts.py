@@ -15,11 +15,10 @@ from services.billing.transfers.webhook_upserts import decide_webhook_upserts, r
 from shared.database import TRANSFERRING_CREDITS, write_transaction
 from shared.database.leader_election import leadership
 from tests.services.billing.kit.basics import CREDIT, ON_BOTH, credit
+from tests.services.billing.kit.connectors import ACCEPTED, SECRET, webhook  # noqa: F401
 from tests.services.billing.kit.consumers import CREDITS_ONLY
-from tests.services.billing.kit.restores import Restorable
+from tests.services.billing.kit.restores import Restorable, lose_database
 from tests.services.billing.kit.service import run_service, wait_for
-from tests.services.billing.restore.test_restore_at_start import lose_database
-from tests.services.billing.transfers.test_connectors import ACCEPTED, SECRET, webhook  # noqa: F401
 
 
 def decide(billing, setting=None, invoiced_by="webhook"):

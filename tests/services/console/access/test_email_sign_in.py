@@ -31,8 +31,8 @@ from shared.requests.support.staff import StaffLinkRequest, StaffLinkUse
 from shared.security.link_secrets import LINK_SECRET
 from tests.cli.kit.commands import garant, run
 from tests.kit.waiting import WITHIN_S
-from tests.services.console.conftest import find_accessibility_problems, follow_main_action
 from tests.services.console.kit.console import OWN, form_token, new_console, sign_in
+from tests.services.console.kit.running import find_accessibility_problems, follow_main_action
 from tests.services.portal.kit.portal import new_portal, read_link
 from tests.services.support.kit.basics import (
     STAFF,
@@ -42,7 +42,7 @@ from tests.services.support.kit.basics import (
     support_database,
     support_settings,
 )
-from tests.services.support.people.test_sign_in import do
+from tests.services.support.kit.tickets import do
 
 PUBLIC, EVE, MAX = "https://console.acme.example", "eve@acme.example", "max@acme.example"
 SETTINGS = support_settings(console_url=PUBLIC, portal_url="https://my.acme.example")

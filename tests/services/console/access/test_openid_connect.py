@@ -17,8 +17,8 @@ from services.console.access.diagnose_sign_in import diagnose
 from services.console.screens.system.connections import _try_part
 from services.console.settings import ConsoleSettings
 from tests.kit.waiting import WITHIN_S, eventually
-from tests.services.console.conftest import StartConsole, is_ready
-from tests.services.console.screens.system.test_connections import NOTHING
+from tests.services.console.kit.running import StartConsole, is_ready
+from tests.services.console.kit.support_alone import NOTHING
 
 HERE = Path(__file__).parent
 UV = str(Path(sys.executable).with_name("uv"))

@@ -32,7 +32,7 @@ from tests.services.support.kit.basics import (
     support_database,
     support_settings,
 )
-from tests.services.support.people.test_sign_in import do
+from tests.services.support.kit.tickets import do
 
 PUBLIC, EVE, MAX = "https://console.acme.example", "eve@acme.example", "max@acme.example"
 ON_BOTH = pytest.mark.parametrize("database", KINDS, indirect=True)

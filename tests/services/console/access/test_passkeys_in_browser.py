@@ -11,8 +11,8 @@ from garant.client.support import staff
 from services.support.api import build_api as build_support
 from shared.database import wall_clock
 from tests.cli.kit.commands import TOKEN, serve_api
-from tests.services.console.conftest import find_accessibility_problems
 from tests.services.console.kit.console import new_console
+from tests.services.console.kit.running import find_accessibility_problems
 from tests.services.portal.kit.portal import read_link
 from tests.services.support.kit.basics import support_database, support_settings
 

@@ -30,13 +30,13 @@ from shared.database import wall_clock
 from tests.cli.kit.commands import TOKEN, serve_api
 from tests.kit.databases import SetClock, migrated_database
 from tests.services.audit.kit.replicas import replica_of
-from tests.services.console.conftest import find_accessibility_problems
 from tests.services.console.kit.console import OWN, form_token, new_console, own_kafka
+from tests.services.console.kit.running import find_accessibility_problems
 from tests.services.portal.kit.portal import read_link
 from tests.services.sla.kit.story import Story, observed, started, state
 from tests.services.status.kit.projected_page import SILENT_AFTER, ProjectedPage
 from tests.services.support.kit.basics import support_database, support_settings
-from tests.services.support.people.test_sign_in import do
+from tests.services.support.kit.tickets import do
 
 PUBLIC, EVE = "https://console.acme.example", "eve@acme.example"
 ALL_ROLES = ["support", "billing", "operations", "admin"]

@@ -18,8 +18,8 @@ from garant.client import BILLING, STATUS, SUPPORT, quote_path
 from services.console.staff.screen import find_screens
 from tests.kit.garant_up import running_with_history
 from tests.kit.plugins.selection import find_browser
-from tests.services.console.conftest import console_address
 from tests.services.console.kit.demonstration import ask_for_link
+from tests.services.console.kit.running import console_address
 
 IMAGES = Path(__file__).parents[4] / "docs" / "images"
 WINDOW = {"viewport": {"width": 1280, "height": 800}, "locale": "en-GB"}

@@ -24,8 +24,8 @@ from shared.settings import KafkaSettings
 from tests.cli.kit.commands import TOKEN
 from tests.kit.databases import SetClock
 from tests.services.billing.kit.basics import RULES, billing_database, started
+from tests.services.status.kit.gauges import CHECKS, NOON
 from tests.services.status.kit.projected_page import SILENT_AFTER, ProjectedPage
-from tests.services.status.test_gauges import CHECKS, NOON
 
 TARGETS = [f"T-{number}" for number in range(8)]
 

@@ -17,10 +17,10 @@ from services.billing.transfers.jobs import plan_transfers
 from tests.cli.kit.commands import TOKEN, garant, garant_json, run, serve_api
 from tests.kit.databases import SetClock
 from tests.services.billing.kit.basics import CREDIT, RULES, Billing, billing_database, credit
-from tests.services.console.conftest import StartConsole, find_accessibility_problems
-from tests.services.console.screens.test_invoices import open_page, others_away
-from tests.services.console.screens.test_unused_fields import Form
-from tests.services.console.screens.test_unused_fields import console as console
+from tests.services.console.kit.forms import Form
+from tests.services.console.kit.forms import console as console
+from tests.services.console.kit.running import StartConsole, find_accessibility_problems
+from tests.services.console.kit.some_services import open_page, others_away
 
 DAYS = [{"date": "2025-11-01", "price": "1200.00", "term_days": 365}]
 CALCULATION = {"rule": "started-day", "down_ms": 14_400_000, "days": DAYS, "exact": "240/73"}

@@ -25,11 +25,11 @@ from tests.kit.waiting import eventually
 from tests.services.audit.kit.budgets import ServedBudgets, tight_november
 from tests.services.audit.kit.replicas import replica_of
 from tests.services.audit.kit.reported_story import strict_november
-from tests.services.console.conftest import find_accessibility_problems, signed_in
 from tests.services.console.kit.console import answer_batches, new_console, sign_in
+from tests.services.console.kit.running import find_accessibility_problems, signed_in
 from tests.services.sla.kit.story import announced, observed, started, state
+from tests.services.status.kit.gauges import CHECKS, NOON, changed
 from tests.services.status.kit.projected_page import SILENT_AFTER, ProjectedPage
-from tests.services.status.test_gauges import CHECKS, NOON, changed
 
 SUBSCRIPTION = {
     "subscription": "S-4",

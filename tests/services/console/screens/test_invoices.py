@@ -3,13 +3,10 @@
 from __future__ import annotations
 
 import re
-import socket
-from collections.abc import Iterator
-from contextlib import contextmanager
 from pathlib import Path
 
 from msgspec import structs
-from playwright.sync_api import Browser, Page, expect
+from playwright.sync_api import Browser, expect
 from pydantic import SecretStr
 from sqlalchemy import insert
 
@@ -22,30 +19,11 @@ from services.billing.transfers.store import list_transfers
 from shared.database import write_transaction
 from tests.cli.kit.commands import TOKEN, serve_api
 from tests.kit.databases import SetClock
-from tests.services.billing.invoices.test_final_invoices import raise_and_cancel
-from tests.services.billing.kit.basics import RULES, Billing, billing_database, credit
-from tests.services.billing.transfers.test_connectors import SECRET, transfer
-from tests.services.console.conftest import StartConsole, find_accessibility_problems
+from tests.services.billing.kit.basics import RULES, Billing, billing_database, credit, raise_and_cancel
+from tests.services.billing.kit.connectors import SECRET, transfer
+from tests.services.console.kit.running import StartConsole, find_accessibility_problems
+from tests.services.console.kit.some_services import open_page, others_away
 from tests.services.sla.kit.story import close_month, granted, lasting, november
-
-
-def open_page(browser: Browser, address: str, path: str) -> Page:
-    """A page as Bruno sees it. Only billing runs here, of which `signed_in` would complain."""
-    page = browser.new_page(base_url=address, locale="en-GB")
-    page.goto("/")
-    page.get_by_role("button", name="Bruno").click()
-    page.wait_for_url("**/today")
-    page.goto(path)
-    return page
-
-
-@contextmanager
-def others_away() -> Iterator[dict[str, str]]:
-    """The console's settings for the other services, which Today asks too."""
-    with socket.socket() as closed:
-        closed.bind(("127.0.0.1", 0))
-        away = {"URL": f"http://127.0.0.1:{closed.getsockname()[1]}", "TOKEN": TOKEN}
-        yield {f"GARANT_{one}_{name}": away[name] for one in ("SLA", "SUPPORT", "STATUS") for name in away}
 
 
 def test_credits_that_the_other_system_does_not_have_are_listed_with_the_reason(

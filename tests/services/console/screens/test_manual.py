@@ -14,9 +14,9 @@ from playwright.sync_api import Browser, expect
 
 from services.console.screens.manual import _render_markdown
 from tests.kit.databases import SetClock
-from tests.services.console.conftest import StartConsole, find_accessibility_problems, signed_in
 from tests.services.console.kit.console import new_console, sign_in
 from tests.services.console.kit.crawler import Page
+from tests.services.console.kit.running import StartConsole, find_accessibility_problems, signed_in
 
 ROOT = Path(__file__).resolve().parents[4]
 

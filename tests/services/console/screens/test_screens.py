@@ -16,9 +16,9 @@ from garant.choices import LANGUAGES
 from garant.client import STATUS, SUPPORT
 from services.console.staff.screen import find_screens
 from tests.kit.databases import SetClock
-from tests.services.console.conftest import find_accessibility_problems, follow_main_action, signed_in
 from tests.services.console.kit.console import new_console, sign_in
 from tests.services.console.kit.crawler import list_main_buttons
+from tests.services.console.kit.running import find_accessibility_problems, follow_main_action, signed_in
 
 SCREENS = [*(screen.name for screen in find_screens()), "locations/new"]
 _LIST_FILLED = """buttons => {

@@ -11,11 +11,11 @@ from services.support.email.sending.smtp_client import Accepted
 from services.support.settings import SupportSettings
 from tests.cli.kit.commands import TOKEN, garant, garant_json, serve_api
 from tests.kit.databases import SetClock
-from tests.services.billing.invoices.test_invoice_documents import put
-from tests.services.billing.invoices.test_undelivered_invoices import NUMBER, posting
 from tests.services.billing.kit.basics import Billing, billing_database
-from tests.services.console.conftest import find_accessibility_problems
-from tests.services.console.screens.test_invoices import open_page
+from tests.services.billing.kit.invoice_documents import put
+from tests.services.billing.kit.invoice_emails import NUMBER, posting
+from tests.services.console.kit.running import find_accessibility_problems
+from tests.services.console.kit.some_services import open_page
 
 
 def test_a_bounced_invoice_is_marked_and_sent_again(browser, start_console, tmp_path, tmp_path_factory):

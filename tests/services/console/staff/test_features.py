@@ -22,9 +22,9 @@ from shared.terms.drafts.preview import terms_in
 from tests.cli.kit.commands import TOKEN, garant
 from tests.kit.stored_terms import store_terms
 from tests.services.billing.kit.basics import DEFAULT_RULES, Billing
-from tests.services.console.conftest import signed_in
-from tests.services.console.screens.terms.test_terms_editor import press
-from tests.services.console.screens.today.test_first_start import databases  # noqa: F401
+from tests.services.console.kit.browsing import press
+from tests.services.console.kit.running import signed_in
+from tests.services.console.kit.some_services import databases  # noqa: F401
 
 UPTIME_ONLY = replace(BUILT_IN, support=None, quota=None)
 CLOUD_TIMES = BUILT_IN.support.first_response.cloud

@@ -16,11 +16,12 @@ from services.console.staff import conditions
 from shared.clock import wall_clock
 from shared.conditions.declarations import group_findings
 from shared.conditions.wording import link_case
+from tests.deploy.kit.metrics import ROOT
 from tests.kit.databases import SetClock
 from tests.kit.waiting import eventually
 from tests.services.console.kit.console import form_token, new_console, sign_in
-from tests.services.console.screens.credits.test_credits import grant_credit  # noqa: F401
-from tests.shared.conditions.test_declarations import DECLARED, ROOT
+from tests.services.console.kit.credits import grant_credit  # noqa: F401
+from tests.shared.kit.conditions import DECLARED
 
 KINDS = {kind.name: kind for _, kind in DECLARED}
 CERTIFICATE = "target_certificate_expiring"

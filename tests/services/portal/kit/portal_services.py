@@ -47,7 +47,7 @@ from shared.web.support_client import SupportClient
 from tests.cli.kit.commands import TOKEN, serve_api
 from tests.kit.databases import SetClock, migrated_database
 from tests.kit.ordered_producer import ordered_producer
-from tests.services.audit.evidence.test_evidence import Entries
+from tests.services.audit.kit.evidence import Entries
 from tests.services.audit.kit.replicas import replica_of
 from tests.services.billing.kit.basics import Billing, billing_database
 from tests.services.billing.kit.seller import rules_with_seller

@@ -8,7 +8,7 @@ from services.probe.check_runner import CheckRunner
 from services.probe.checks.check_result import CheckResult
 from services.probe.metrics import Metrics
 from services.probe.results.check_notices import CheckNotices
-from tests.services.probe.test_agent import configuration, running
+from tests.services.probe.kit.agent import configuration, running
 
 KEY = ("app", "https:/")
 UP, DOWN = CheckResult("up", 10), CheckResult("down", error="refused")

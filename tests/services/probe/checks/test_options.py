@@ -16,7 +16,7 @@ from services.probe.results.declarations import declaration
 from shared.targets.check_options import is_secret_header, read_certificates
 from shared.targets.checks import parse_check
 from shared.user_input.yaml_text import ConfigurationInvalid
-from tests.services.probe.configuration.test_configured_targets import GOLDEN
+from tests.services.probe.kit.agent_process import GOLDEN
 
 HIDDEN = "hunter2"
 

@@ -33,14 +33,9 @@ from shared.targets.reference_hosts import OWN_REFERENCES_HEADER
 from shared.topics import PROBE_RESULTS, PROBE_TARGETS
 from tests.kit.librdkafka import produce
 from tests.kit.waiting import WITHIN_S, until
-from tests.services.probe.results.test_publishing import agent, count, port, wait_for
+from tests.services.probe.kit.agent_process import GOLDEN, agent, count, port, wait_for
 
 __all__ = ["port"]
-GOLDEN = (
-    b'{"type":"TargetConfigured","target":"shop","name":"Shop","host":"shop.example.ch","interval_s":30,'
-    b'"checks":[{"check":"https:/health","required":true}],"locations":["geneva"],"confirm_down":2,'
-    b'"confirm_up":2,"author":"anna","page_group":"shops"}'
-)
 
 
 def configured(target: str, port: int, **more: object) -> TargetConfigured:

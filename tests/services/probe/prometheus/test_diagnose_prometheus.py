@@ -3,8 +3,8 @@
 import pytest
 
 from services.probe.diagnose import diagnose
+from tests.services.probe.kit.prometheus_answers import configuration
 from tests.services.probe.kit.prometheus_servers import running_prometheus
-from tests.services.probe.test_prometheus import configuration
 
 pytestmark = pytest.mark.needs("prometheus")
 

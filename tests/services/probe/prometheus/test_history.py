@@ -13,11 +13,11 @@ from services.probe.prometheus.client import MAX_POINTS, QueryFailed, run_query
 from services.probe.prometheus.credentials import load_server
 from services.probe.prometheus.reader import PrometheusReader
 from tests.cli.kit.commands import garant, garant_json, refusal
-from tests.cli.outages.test_commands import billing, subscription
+from tests.cli.kit.outage_imports import billing, subscription
 from tests.kit.waiting import eventually
 from tests.services.probe.kit.prometheus_servers import running_prometheus, write_blocks
 from tests.services.sla.kit.service import SlaProcess, credits_by_name
-from tests.services.status.registry.targets.test_targets import publish
+from tests.services.status.kit.targets import publish
 
 __all__ = ["billing"]
 START = parse_instant("2025-03-03T00:00:00.000Z")

@@ -1,7 +1,6 @@
 """An agent whose location is a real Prometheus with blackbox_exporter, through to the SLA service."""
 
 import asyncio
-import json
 import subprocess
 import sys
 import threading
@@ -15,9 +14,9 @@ from cli.local.ports import free_port
 from garant.events import Check, ProbeResults, TargetConfigured
 from garant.events.codec import decode_probe_event
 from shared.kafka.publish import publish_events
-from shared.topics import PROBE_RESULTS, UPTIME_CHANGES
+from shared.topics import PROBE_RESULTS
+from tests.services.probe.kit.agent_process import agent, ask, read_metric, states
 from tests.services.probe.kit.prometheus_servers import probe_job, running_exporter, running_prometheus
-from tests.services.probe.results.test_publishing import agent, ask, read_metric
 from tests.services.sla.kit.service import sla_service, values
 
 CONFIGURATION = """
@@ -61,11 +60,6 @@ def results_of(settings, target):
     events = map(decode_probe_event, values(settings, PROBE_RESULTS))
     results = (one for event in events if isinstance(event, ProbeResults) for one in event.results)
     return [one for one in results if one.target == target]
-
-
-def states(settings):
-    events = map(json.loads, values(settings, UPTIME_CHANGES))
-    return {event["target"]: event["state"] for event in events if event["type"] == "TargetStateChanged"}
 
 
 async def test_what_the_exporter_finds_becomes_the_state_and_nothing_else_does(topics, tmp_path):

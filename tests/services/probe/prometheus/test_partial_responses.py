@@ -9,7 +9,7 @@ from cli.outages.prometheus_history import read_history
 from garant.errors import OperatorError
 from garant.time import HOUR, parse_instant
 from services.probe.diagnose import diagnose
-from tests.services.probe.test_prometheus import HIDDEN, configuration, serving, try_once, vector
+from tests.services.probe.kit.prometheus_answers import HIDDEN, configuration, serving, try_once, vector
 
 START = parse_instant("2026-03-04T09:00:00Z")
 REMARK = "PromQL info: metric might not be a counter"

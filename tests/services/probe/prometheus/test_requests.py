@@ -19,12 +19,11 @@ from shared.calendar import local_date
 from shared.clock import wall_clock
 from shared.kafka.publish import publish_events
 from shared.topics import MONTHS, UPTIME_CHANGES
+from tests.services.probe.kit.agent_process import agent, ask, states
 from tests.services.probe.kit.prometheus_servers import running_prometheus
-from tests.services.probe.prometheus.test_location import states
-from tests.services.probe.results.test_publishing import agent, ask
 from tests.services.sla.kit.service import credits_by_name, published, replayed, sla_service, values
 from tests.services.sla.kit.story import started
-from tests.services.status.registry.terms.test_requests_and_windows import by_requests
+from tests.services.status.kit.terms import by_requests
 
 CONFIGURATION = """
 locations: [geneva]

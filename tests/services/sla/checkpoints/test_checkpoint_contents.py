@@ -14,10 +14,10 @@ from services.sla.projections.engine.history import History
 from services.sla.projections.engine.sla_projection import SlaProjection
 from tests.kit.effort import tries
 from tests.services.audit.kit.example_journal import credits
-from tests.services.audit.test_exclusions import records_of
+from tests.services.audit.kit.excluded_outage import records_of
+from tests.services.sla.kit.random_histories import lines_of, record_all
 from tests.services.sla.kit.story import cancelled
-from tests.services.sla.projections.engine.test_sla_properties import lines_of, record_all
-from tests.services.sla.projections.promises.test_corrected_ticket_rules import lapsed
+from tests.services.sla.kit.ticket_rules import lapsed
 from tests.system.oracle.random_corrected_histories import corrected_history
 from tests.system.oracle.random_maintenance_histories import maintenance_history
 

@@ -12,7 +12,7 @@ from services.sla.checkpoints.deltas import PastValues, find_deltas
 from services.sla.projections.engine.history import History
 from services.sla.projections.engine.sla_projection import SlaProjection
 from tests.kit.effort import tries
-from tests.services.sla.checkpoints.test_checkpoints import RECORDS
+from tests.services.sla.kit.checkpoints import RECORDS
 
 encode = msgspec.msgpack.encode
 VALUES = st.recursive(

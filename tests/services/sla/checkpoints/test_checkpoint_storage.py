@@ -20,7 +20,7 @@ from shared.kafka.blocking_reader import read_topic
 from shared.kafka.topic_reader import TopicReader
 from shared.topics import CREDITS, JOURNAL, SLA_STATE
 from tests.services.audit.kit.example_journal import OUTAGE, changed, journal, started
-from tests.services.sla.checkpoints.test_checkpoints import (
+from tests.services.sla.kit.checkpoints import (
     RECORDS,
     catalog_of,
     kept_pieces,

@@ -15,9 +15,13 @@ from garant.events import (
     TargetsObserved,
     TargetStateChanged,
 )
+from garant.events.codec import decode_probe_event, encode
 from garant.time import MINUTE, Instant, parse_instant
 from services.sla.projections.states.target_state import TargetState
 from services.sla.projections.states.uptime_projection import UptimeEvent, apply_probe_event
+from shared.kafka.blocking_reader import read_topic
+from shared.settings import KafkaSettings
+from shared.topics import PROBE_RESULTS
 
 T0 = parse_instant("2026-11-02T10:01:00.000Z")
 """Slot 0 of these tests; a minute after a full hour, so that hours do not come up by chance."""
@@ -127,3 +131,15 @@ def timeline(emitted: Iterable[UptimeEvent]) -> list[tuple[int, State]]:
 
 def evidence(*votes: tuple[str, str, str | None]) -> tuple[Evidence, ...]:
     return tuple(Evidence(*vote) for vote in votes)
+
+
+def expected_changes(settings: KafkaSettings) -> set[bytes]:
+    """The events that the probe results on the topic lead to."""
+    changes: set[bytes] = set()
+    partitions: dict[int, dict[str, TargetState]] = {}
+    for record in read_topic(settings, PROBE_RESULTS):
+        event = decode_probe_event(record.value or b"")
+        states = partitions.setdefault(record.partition, {})
+        events = apply_probe_event(states, event, record.timestamp_ms)
+        changes |= {encode(event) for event in events}
+    return changes

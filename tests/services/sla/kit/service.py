@@ -30,6 +30,7 @@ from shared.kafka.blocking_reader import read_topic
 from shared.kafka.publish import service_broker
 from shared.settings import KafkaSettings
 from shared.topics import CREDITS, DEADLINES, JOURNAL, MONTHS, NOTICES, QUOTA, REJECTED, Topic
+from tests.kit.ordered_producer import ordered_producer
 from tests.kit.waiting import WITHIN_S
 from tests.system.faults.garant_processes import GarantProcess, process_starter
 
@@ -172,3 +173,15 @@ class SlaProcess:
     def kill(self) -> None:
         self.process.kill()
         self.process.wait()
+
+
+StartSla = Callable[..., SlaProcess]
+
+
+def produce(settings: KafkaSettings, *records: tuple[Topic, bytes, bytes | None]) -> None:
+    """Appends records as any program could: a topic, a value, and an origin header."""
+    producer = ordered_producer(settings.bootstrap, retries=1_000)
+    for topic, value, origin in records:
+        headers = [] if origin is None else [("origin", origin)]
+        producer.send(settings.topic(topic), key=b"A-1", value=value, headers=headers)
+    producer.close()

@@ -6,8 +6,8 @@ from garant.choices import LANGUAGES
 from garant.client.status.late_facts import for_customer
 from shared.figures.late_wording import is_harmless, word_late_fact
 from tests.services.audit.kit.exclusions import CAUSE, excluded, withdrawn
+from tests.services.sla.kit.late_facts import ERASED, LATER, OUTAGE, begun, effects, finish, late
 from tests.services.sla.kit.story import corrected, instant, started
-from tests.services.sla.late_facts.test_late_facts import ERASED, LATER, OUTAGE, begun, effects, finish, late
 
 RESTORED = ("2026-11", 0, 12, "0.00", "3.29")
 

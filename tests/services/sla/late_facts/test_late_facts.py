@@ -17,9 +17,7 @@ from garant.choices import LANGUAGES
 from garant.client.status.late_facts import FieldChange
 from garant.events.codec import decode_entry_with_event, encode_state, state_decoder
 from garant.events.count_batches import batch_counts
-from garant.events.terms import terms_event
-from garant.money import format_amount
-from garant.terms import BUILT_IN_UPTIME, Claim, Exact, LateCredit, Plan, RepeatedMisses, Termination
+from garant.terms import Claim, LateCredit, Plan, RepeatedMisses, Termination
 from garant.time import HOUR, MINUTE, parse_instant
 from services.sla.audit.evidence.results import Results
 from services.sla.figures.responses import response_outcome
@@ -33,15 +31,23 @@ from services.sla.projections.engine.sla_projection import SlaProjection
 from services.sla.projections.engine.tickets import Tickets
 from shared.calendar import local_date
 from shared.figures.late_wording import word_late_fact
-from shared.kafka.blocking_reader import Record
 from shared.terms.credit_periods import read_period
 from tests.kit.effort import tries
+from tests.services.sla.kit.late_facts import (
+    BY_REQUESTS,
+    ERASED,
+    LATER,
+    OUTAGE,
+    TERMS,
+    begun,
+    effects,
+    finish,
+    late,
+)
 from tests.services.sla.kit.story import (
-    Story,
     announced,
     cancelled,
     changed,
-    close_month,
     corrected,
     in_batch,
     instant,
@@ -53,8 +59,8 @@ from tests.services.sla.kit.story import (
     state,
     terms_with,
 )
+from tests.services.sla.kit.successors import hand_over, working
 from tests.services.sla.kit.support_story import logged, opened
-from tests.services.sla.projections.promises.test_quota_of_successors import hand_over, working
 from tests.system.oracle.random_corrected_histories import corrected_history
 from tests.system.oracle.random_exclusions import exclusion_history
 from tests.system.oracle.random_histories import history
@@ -64,55 +70,6 @@ from tests.system.oracle.random_support_histories import support_history
 from tests.system.oracle.random_v3_histories import v3_history
 from tests.system.oracle.random_v4_histories import v4_history
 from tests.system.oracle.random_v5_histories import v5_history
-
-OUTAGE = ("2026-11-10 08:00", "2026-11-10 20:00")
-LATER = "2027-01-10 09:00"
-TERMS = replace(
-    terms_with(excluded=True),
-    plans={"lax": Plan(uptime=replace(BUILT_IN_UPTIME, target_percent=Decimal(90)))},
-)
-BY_REQUESTS = replace(TERMS, outage=None, uptime=replace(TERMS.uptime, measure="requests", credit=Exact()))
-ERASED = ("2026-11", 12, 0, "3.29", "0.00")
-PROBED = {"origin": "probe.results/0/0/0"}
-
-
-def begun(terms=TERMS):
-    story = Story().at("2026-11-01 00:00")
-    story.record(terms_event("t", started().starts_on, False, terms), started(), state(story.now, "up"))
-    return story
-
-
-def finish(story, *outages):
-    for start, end in outages:
-        story.at(start).record(state(start, "down"))
-        story.at(end).record(state(end, "up"))
-    story.at("2026-12-01 00:00").record(observed("2026-12-01 00:00"))
-    close_month(story)
-    return story
-
-
-def late(story, stated=()):
-    """The entries at the offsets `stated` were published by Olga, all others by the probes."""
-    facts = Facts()
-    for offset, entry in enumerate(story.entries):
-        facts.add_record(
-            Record(0, offset, 0, None, entry, {"author": "olga"} if offset in stated else PROBED)
-        )
-    return find_late_facts(facts, story.projection.history)
-
-
-def effects(facts):
-    return [
-        (
-            one.kind,
-            one.month,
-            one.down_before_ms / HOUR,
-            one.down_after_ms / HOUR,
-            *map(format_amount, amounts),
-        )
-        for one in facts
-        for amounts in [(one.credit_before, one.credit_after)]
-    ]
 
 
 @pytest.mark.parametrize(

@@ -8,10 +8,10 @@ from garant import events
 from services.sla.figures.account_month import read_account_month
 from shared.figures.late_wording import is_harmless, word_late_fact
 from tests.services.audit.kit.replicas import replica_of
+from tests.services.sla.kit.late_facts import late
 from tests.services.sla.kit.story import cancelled, instant, started
 from tests.services.sla.kit.support_story import opened
-from tests.services.sla.late_facts.test_late_facts import late
-from tests.services.sla.projections.promises.test_corrected_ticket_rules import (
+from tests.services.sla.kit.ticket_rules import (
     MARKER,
     Desk,
     duplicated,

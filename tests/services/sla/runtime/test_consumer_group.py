@@ -26,10 +26,11 @@ from shared.kafka.publish import publish_events
 from shared.settings import KafkaSettings
 from shared.topics import CREDITS, JOURNAL, PROBE_RESULTS, UPTIME_CHANGES
 from tests.kit.waiting import WITHIN_S, until
-from tests.services.sla.conftest import StartSla
+from tests.services.sla.kit.probe_story import expected_changes
 from tests.services.sla.kit.service import (
     EXPECTED_CREDITS,
     SlaProcess,
+    StartSla,
     credits_by_name,
     october,
     published,
@@ -37,7 +38,6 @@ from tests.services.sla.kit.service import (
     subscription,
     values,
 )
-from tests.services.sla.test_crash_points import expected_changes
 
 ALL_PARTITIONS = {"uptime": list(range(4)), "sla": list(range(3))}
 PATIENCE = {"GARANT_KAFKA_SESSION_S": "60"}

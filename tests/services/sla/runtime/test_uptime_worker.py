@@ -27,8 +27,7 @@ from shared.kafka.publish import publish_events
 from shared.settings import KafkaSettings
 from shared.topics import DEAD_LETTERS, JOURNAL, PROBE_RESULTS, UPTIME_CHANGES
 from tests.services.sla.kit.probe_story import T0, changes, declared, result
-from tests.services.sla.kit.service import sla_service, values
-from tests.services.sla.test_service import produce
+from tests.services.sla.kit.service import produce, sla_service, values
 
 CHECKS = [f"{number:03d}" + "\x01" * 197 for number in range(100)]
 """Their ids are as long as can be: each character takes six bytes in JSON."""

@@ -2,11 +2,8 @@
 
 from __future__ import annotations
 
-import asyncio
 import json
 import re
-from email import message_from_bytes
-from email.policy import default
 
 import pytest
 from sqlalchemy import insert
@@ -22,8 +19,6 @@ from garant.client.support.staff_alerts import (
     UrgentTickets,
 )
 from services.status.alerts import alert_dispatch
-from services.status.alerts.alert_delivery import deliver_waiting
-from services.status.alerts.alert_store import list_alerts
 from services.status.site.model import Correction, PostedUpdate
 from services.status.subscribers import webhook_delivery
 from services.status.subscribers import webhooks as hooks
@@ -31,9 +26,8 @@ from services.status.subscribers.announcements import Announcement
 from services.status.subscribers.webhook_addresses import AddressRules, WebhookAddressRefused, check_reachable
 from services.status.subscribers.webhook_chat import chat_body
 from services.status.subscribers.webhook_delivery import CallResult, QueuedCall, post
-from services.status.subscribers.webhook_options import WebhookOptions
-from services.status.subscribers.webhooks import add_webhook, queue_calls, queue_test
-from services.status.tables import webhook_calls, webhooks
+from services.status.subscribers.webhooks import queue_calls, queue_test
+from services.status.tables import webhooks
 from services.support.installation.profile.store import update_profile
 from services.support.notifications import api as support_api
 from services.support.notifications.staff_alerts import queue_alert
@@ -42,46 +36,20 @@ from services.support.tables import outgoing_emails, staff, tickets
 from services.support.tickets.people.erase_contact import erase_contact
 from shared.alerts.kinds import ALERT_KINDS
 from shared.alerts.wording import describe_alert
-from shared.database import read_transaction, write_transaction
+from shared.database import write_transaction
 from shared.locales.locale import read_translations
 from shared.settings import SettingsInvalid
-from shared.web.support_client import SupportClient
 from tests.kit.broken_steps import break_for, retry_set_aside
 from tests.kit.databases import SetClock
 from tests.kit.webhook_receiver import WEBHOOK_HOST, WebhookReceiver
 from tests.services.sla.kit.story import started
 from tests.services.status.kit import basics as page
-from tests.services.status.kit.alerting import CONSOLE, Installation
+from tests.services.status.kit.alert_emails import URL, add, bodies, emails, hand_over, support
+from tests.services.status.kit.alerting import CONSOLE, AlertingStatus
 from tests.services.status.kit.basics import NOW, rows
 from tests.services.support.kit import basics as desk
 
-URL = "https://hooks.demo.example/in"
-
-
-@pytest.fixture
-def support(tmp_path):
-    with desk.support_database("sqlite", tmp_path) as engine:
-        yield engine
-
-
-def add(engine, **options):
-    with write_transaction(engine) as connection:
-        return add_webhook(connection, URL, None, None, page.clock(0), WebhookOptions(**options))[0]
-
-
-def bodies(engine, hook):
-    return [json.loads(row.body) for row in rows(engine, webhook_calls) if row.hook == hook]
-
-
-def emails(support):
-    found = [row for row in rows(support, outgoing_emails) if row.purpose == "alert" and row.data]
-    return [message_from_bytes(row.data, policy=default) for row in found]
-
-
-def hand_over(here, url, token=desk.TOKEN):
-    asyncio.run(deliver_waiting(here.engine, SupportClient(url, lambda: token, "X"), here.clock))
-    with read_transaction(here.engine) as connection:
-        return [(one.email, one.reason) for one in list_alerts(connection, 10)]
+__all__ = ["support"]
 
 
 def test_only_webhooks_that_asked_for_a_kind_get_it(engine):
@@ -90,7 +58,7 @@ def test_only_webhooks_that_asked_for_a_kind_get_it(engine):
         add(engine, alerts=ALERT_KINDS),
         add(engine, alerts=("target",), format="slack", language="de"),
     )
-    here = Installation(engine, started())
+    here = AlertingStatus(engine, started())
     here.down()
     here.alerts()
     assert bodies(engine, public) == bodies(engine, tickets_only) == []
@@ -109,7 +77,7 @@ def test_a_webhook_of_an_earlier_release_gets_announcements_and_no_alerts(engine
             insert(webhooks).values(hook="old", url=URL, secret="", created_at=0, request_digest="")
         )
         queue_calls(connection, page.site(), [Announcement("x", NOW, (), page.change(Condition.DOWN))], NOW)
-    here = Installation(engine)
+    here = AlertingStatus(engine)
     here.down()
     assert here.alerts()
     assert [body["type"] for body in bodies(engine, "old")] == ["component.changed"]
@@ -174,7 +142,7 @@ async def test_a_named_private_host_is_reached_and_a_chats_error_is_shown(tmp_pa
 
 def test_back_up_does_not_overtake_down_at_a_webhook_that_was_away(engine):
     add(engine, alerts=ALERT_KINDS)
-    here = Installation(engine)
+    here = AlertingStatus(engine)
 
     def attempt(status):
         (call,) = webhook_delivery._due_calls(engine, here.clock(), set())
@@ -195,7 +163,7 @@ def test_back_up_does_not_overtake_down_at_a_webhook_that_was_away(engine):
 
 
 def test_alerts_wait_for_support_for_a_day_and_then_go_to_each_of_the_staff(engine, support):
-    here = Installation(engine, started(), targets=("app", "db"))
+    here = AlertingStatus(engine, started(), targets=("app", "db"))
     settings = SupportSettings(staff="a@x.example,b@x.example", staff_language="it", console_url=CONSOLE)
     with desk.serve_api(support, here.clock, settings) as url:
         here.down("db")
@@ -284,7 +252,7 @@ def test_every_kind_has_words_in_every_language(engine):
         texts = read_translations("shared.alerts", "translations", language)
         return {key: set(re.findall(r"\{(\w+)\}", text)) for key, text in texts.items()}
 
-    here = Installation(engine, started())
+    here = AlertingStatus(engine, started())
     here.down()
     here.wait(18 * 60)
     here.publish(events.TicketOpened("A-1", "S-1", "T-1", "down", "bug", here.clock()))
@@ -300,7 +268,7 @@ def test_every_kind_has_words_in_every_language(engine):
 def test_an_alert_or_a_chat_that_fails_unexpectedly_holds_up_no_other(engine, support, monkeypatch):
     bad, good = (add(engine, alerts=("target",), format=one) for one in ("slack", "json"))
     break_for(monkeypatch, hooks, "_append_calls", bad)
-    here = Installation(engine, started())
+    here = AlertingStatus(engine, started())
     here.down()
     with monkeypatch.context() as patched:
         break_for(patched, alert_dispatch, "write_checkpoints", "")

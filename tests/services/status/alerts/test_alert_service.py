@@ -12,12 +12,11 @@ from shared.database import wall_clock
 from shared.kafka.publish import publish_events
 from tests.cli.kit.commands import garant, garant_json, refusal, run
 from tests.kit.waiting import eventually
-from tests.services.status import test_service
 from tests.services.status.kit.basics import rows
-from tests.services.status.test_service import TOKEN, read_email
+from tests.services.status.kit.service import TOKEN, read_email, receiver, start
 from tests.services.support.kit import basics as desk
 
-receiver, start = test_service.receiver, test_service.start
+__all__ = ["receiver", "start"]
 
 
 def report(kafka, state):

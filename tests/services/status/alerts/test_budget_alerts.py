@@ -17,7 +17,7 @@ from tests.services.audit.kit.exclusions import excluded
 from tests.services.portal.kit.portal_services import portal_services
 from tests.services.sla.kit.other_terms import promise, publish, tiers, uptime
 from tests.services.sla.kit.story import announced, started, terms_with
-from tests.services.status.kit.alerting import Installation, published, words
+from tests.services.status.kit.alerting import AlertingStatus, published, words
 
 
 def correction(here, hours, state="down", imported=True):
@@ -28,7 +28,7 @@ def correction(here, hours, state="down", imported=True):
 
 def test_all_customers_of_a_server_make_one_alert_at_half_and_one_at_nine_tenths(engine):
     customers = [started(f"S-{number}", f"A-{number:04}") for number in range(1_000)]
-    here = Installation(engine, *customers, replace(started("S-EUR", "A-0000"), currency="EUR"))
+    here = AlertingStatus(engine, *customers, replace(started("S-EUR", "A-0000"), currency="EUR"))
     here.down()
     assert here.alerts(107, "budget") == []
     (half,) = here.alerts(1, "budget")
@@ -48,7 +48,7 @@ def test_all_customers_of_a_server_make_one_alert_at_half_and_one_at_nine_tenths
 
 def test_targets_that_are_judged_alone_alert_for_their_own_budgets(engine):
     terms = publish(promise(uptime(targets="worst")))
-    here = Installation(engine, terms, started(targets=["app", "db"]), targets=("app", "db"))
+    here = AlertingStatus(engine, terms, started(targets=["app", "db"]), targets=("app", "db"))
     for target in here.targets:
         here.down(target)
         assert here.alerts(21, "budget") == []
@@ -61,7 +61,7 @@ def test_targets_that_are_judged_alone_alert_for_their_own_budgets(engine):
 
 
 def test_an_excluded_outage_alerts_only_for_the_customers_for_whom_it_counts(engine):
-    here = Installation(engine, started(), started("S-2", "A-2"))
+    here = AlertingStatus(engine, started(), started("S-2", "A-2"))
     here.down()
     here.publish(excluded(here.now, here.now + HOUR, "S-1"))
     assert here.titles(110, "budget") == ["Half of the error budget used: A-2"]
@@ -69,7 +69,7 @@ def test_an_excluded_outage_alerts_only_for_the_customers_for_whom_it_counts(eng
 
 
 def test_of_two_thresholds_crossed_while_the_service_was_stopped_the_higher_is_reported(engine):
-    here = Installation(engine, started())
+    here = AlertingStatus(engine, started())
     here.down()
     here.wait(200)
     here.up()
@@ -82,7 +82,9 @@ def test_of_two_thresholds_crossed_while_the_service_was_stopped_the_higher_is_r
 
 def test_customers_who_cross_minutes_apart_in_one_outage_wait_for_each_other(engine):
     targets = [f"app-{number}" for number in range(12)]
-    here = Installation(engine, *(started(f"S-{one}", f"A-{one}", [one]) for one in targets), targets=targets)
+    here = AlertingStatus(
+        engine, *(started(f"S-{one}", f"A-{one}", [one]) for one in targets), targets=targets
+    )
     for target in targets:
         here.down(target)
         here.wait(1)
@@ -92,7 +94,7 @@ def test_customers_who_cross_minutes_apart_in_one_outage_wait_for_each_other(eng
 
 
 def test_an_alert_that_is_held_back_comes_although_the_outage_is_over(engine):
-    here = Installation(engine, started(), started("S-2", "A-2", ["db"]), targets=("app", "db"))
+    here = AlertingStatus(engine, started(), started("S-2", "A-2", ["db"]), targets=("app", "db"))
     here.down()
     here.wait(2)
     here.down("db")
@@ -105,7 +107,7 @@ def test_an_alert_that_is_held_back_comes_although_the_outage_is_over(engine):
 
 
 def test_imported_outages_are_no_cause_but_count_towards_the_next_threshold(engine):
-    here = Installation(engine, started())
+    here = AlertingStatus(engine, started())
     here.wait(600)
     here.publish(correction(here, 3))
     assert here.alerts(1) == []
@@ -115,7 +117,7 @@ def test_imported_outages_are_no_cause_but_count_towards_the_next_threshold(engi
 
 
 def test_customers_who_are_imported_after_an_outage_are_no_news(engine):
-    here = Installation(engine)
+    here = AlertingStatus(engine)
     here.down()
     here.wait(200)
     here.up()
@@ -127,7 +129,7 @@ def test_customers_who_are_imported_after_an_outage_are_no_news(engine):
 
 
 def test_the_first_start_reports_no_threshold_that_was_crossed_before(engine):
-    here = Installation(engine, started(), is_started=False)
+    here = AlertingStatus(engine, started(), is_started=False)
     here.down()
     here.wait(150)
     here.start()
@@ -136,7 +138,7 @@ def test_the_first_start_reports_no_threshold_that_was_crossed_before(engine):
 
 
 def test_an_outage_that_the_journal_gets_late_is_still_a_cause(engine):
-    here = Installation(engine, started())
+    here = AlertingStatus(engine, started())
     here.is_sla_away = True
     here.down()
     here.wait(110)
@@ -147,7 +149,7 @@ def test_an_outage_that_the_journal_gets_late_is_still_a_cause(engine):
 
 
 def test_a_budget_that_a_correction_has_restored_is_reported_again(engine):
-    here = Installation(engine, started())
+    here = AlertingStatus(engine, started())
     for _ in range(2):
         here.down()
         assert here.titles(120, "budget") == ["Half of the error budget used: A-1"]
@@ -157,7 +159,7 @@ def test_a_budget_that_a_correction_has_restored_is_reported_again(engine):
 
 
 def test_a_new_month_has_a_new_budget(engine):
-    here = Installation(engine, started())
+    here = AlertingStatus(engine, started())
     here.wait((20 * 24 + 10) * 60)
     here.down()
     assert [one.about.subscriptions[0].period for one in here.alerts(119, "budget")] == ["2026-11"]
@@ -166,20 +168,20 @@ def test_a_new_month_has_a_new_budget(engine):
 
 def test_excluded_maintenance_uses_no_budget(engine):
     maintenance = announced("2026-11-10 12:00", "2026-11-11 12:00")
-    here = Installation(engine, published(terms_with(excluded=True)), started(), maintenance)
+    here = AlertingStatus(engine, published(terms_with(excluded=True)), started(), maintenance)
     here.down()
     assert here.titles(20 * 60) == ["Down during maintenance: app"]
 
 
 def test_without_an_uptime_promise_the_customers_are_counted_and_have_no_budget(engine):
-    here = Installation(engine, published(replace(BUILT_IN, uptime=None, outage=None)), started())
+    here = AlertingStatus(engine, published(replace(BUILT_IN, uptime=None, outage=None)), started())
     here.down()
     (alert,) = here.alerts(20 * 60)
     assert "Customers affected: 1\nWhat to do" in words(alert)
 
 
 def test_an_outage_is_reported_once_at_three_quarters_of_its_credit_threshold(engine):
-    here = Installation(engine, started(), started("S-2", "A-2"))
+    here = AlertingStatus(engine, started(), started("S-2", "A-2"))
     here.down()
     assert here.alerts(18 * 60 - 1, "outage") == []
     (alert,) = here.alerts(1, "outage")
@@ -192,7 +194,7 @@ def test_an_outage_is_reported_once_at_three_quarters_of_its_credit_threshold(en
 
 def test_the_next_tier_is_at_stake_once_the_promise_is_broken(engine):
     terms = promise(uptime(target_percent=Decimal(100), credit=tiers(("100", "10"), ("99", "25"))))
-    here = Installation(engine, publish(terms), started(price="3000.00", term="month"))
+    here = AlertingStatus(engine, publish(terms), started(price="3000.00", term="month"))
     here.down()
     assert "Credits at stake: CHF 450.00" in words(*here.alerts(5, "budget"))
 
@@ -210,14 +212,14 @@ def test_the_next_tier_is_at_stake_once_the_promise_is_broken(engine):
     ],
 )
 def test_a_threshold_is_not_rounded(engine, terms, minutes, sentence):
-    here = Installation(engine, published(terms), started())
+    here = AlertingStatus(engine, published(terms), started())
     here.down()
     (alert,) = here.alerts(minutes, "outage")
     assert sentence in words(alert)
 
 
 def test_the_first_start_reports_no_outage_that_is_past_its_threshold(engine):
-    here = Installation(engine, started(), is_started=False)
+    here = AlertingStatus(engine, started(), is_started=False)
     here.down()
     here.wait(25 * 60)
     here.start()
@@ -226,7 +228,7 @@ def test_the_first_start_reports_no_outage_that_is_past_its_threshold(engine):
 
 def test_under_credits_per_day_the_threshold_is_that_of_the_rule(engine):
     terms = replace(terms_with(target_percent="99.99", uptime_credit=PerDay(20, Decimal(24))), outage=None)
-    here = Installation(engine, published(terms), started())
+    here = AlertingStatus(engine, published(terms), started())
     here.down()
     assert here.alerts(14, "outage") == []
     (alert,) = here.alerts(1, "outage")
@@ -240,7 +242,7 @@ def test_under_credits_per_day_the_threshold_is_that_of_the_rule(engine):
 
 
 def test_the_first_downtime_beside_an_unmeasured_target_is_a_breach_that_names_it(engine):
-    here = Installation(engine, started(targets=["app", "apq"]))
+    here = AlertingStatus(engine, started(targets=["app", "apq"]))
     here.down()
     (alert,) = here.alerts(2, "budget")
     assert alert.title == "Error budget used up: A-1"
@@ -249,7 +251,7 @@ def test_the_first_downtime_beside_an_unmeasured_target_is_a_breach_that_names_i
 
 def test_failed_requests_use_the_budget_without_an_outage(engine):
     terms = publish(promise(uptime(measure="requests")))
-    here = Installation(engine, terms, started(targets=["app", "db"]), targets=("app", "db"))
+    here = AlertingStatus(engine, terms, started(targets=["app", "db"]), targets=("app", "db"))
     found = []
     for _ in range(4):
         assert here.alerts(60) == []
@@ -269,7 +271,7 @@ def test_failed_requests_use_the_budget_without_an_outage(engine):
 )
 def test_a_short_outage_is_reported_with_what_the_cap_leaves(engine, terms):
     terms = replace(terms, credits=CreditTerms("price", caps=(Cap("period", Decimal(1)),)))
-    here = Installation(engine, publish(terms), started())
+    here = AlertingStatus(engine, publish(terms), started())
     here.down()
     assert here.alerts(5, "outage") == []
     assert "Credits at stake: CHF 1.00" in words(*here.alerts(1, "outage"))
@@ -282,7 +284,7 @@ def test_a_short_outage_is_reported_with_what_the_cap_leaves(engine, terms):
 
 def test_a_right_to_terminate_is_reported_once_whatever_is_restated(engine):
     terms = promise(uptime(termination=(Termination(1, 1, Decimal(95)),)))
-    here = Installation(engine, publish(terms), started())
+    here = AlertingStatus(engine, publish(terms), started())
     longer = correction(here, 50)
     here.publish(correction(here, 48))
     assert here.alerts() == []
@@ -296,7 +298,7 @@ def test_a_right_to_terminate_is_reported_once_whatever_is_restated(engine):
 
 @pytest.mark.slow
 def test_a_customer_is_named_as_billing_knows_it_and_else_once_by_its_id(engine, tmp_path_factory):
-    here = Installation(engine, started("A-1", "A-1"))
+    here = AlertingStatus(engine, started("A-1", "A-1"))
     here.down()
     with portal_services(tmp_path_factory.mktemp("billing")):
         (named,) = here.alerts(108, "budget")
@@ -319,7 +321,7 @@ def test_a_failed_name_costs_no_other_and_a_slow_billing_is_not_waited_for(engin
 
     monkeypatch.setattr(ServiceClient, "call", answer_in_a_second)
     monkeypatch.setattr(alert_dispatch, "monotonic", lambda: len(asked), raising=False)
-    here = Installation(engine, *(started(f"A-{n}", f"A-{n}") for n in range(5)))
+    here = AlertingStatus(engine, *(started(f"A-{n}", f"A-{n}") for n in range(5)))
     here.down()
     (alert,) = here.alerts(108, "budget")
     assert asked == ["A-0", "A-1"]

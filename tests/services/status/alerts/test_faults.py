@@ -12,7 +12,7 @@ from services.status.alerts import alert_dispatch, budget_alerts
 from services.status.runtime import side_tasks
 from tests.kit.waiting import until
 from tests.services.sla.kit.story import started
-from tests.services.status.kit.alerting import Installation
+from tests.services.status.kit.alerting import AlertingStatus
 
 
 def fail(*_):
@@ -20,7 +20,7 @@ def fail(*_):
 
 
 def with_ticket(engine):
-    here = Installation(engine, started())
+    here = AlertingStatus(engine, started())
     here.alerts(1)
     here.publish(events.TicketOpened("A-1", "S-1", "T-1", "down", "bug", here.clock()))
     return here
@@ -81,7 +81,7 @@ async def running(engine, monkeypatch):
     monkeypatch.setattr(alert_dispatch, "_CHECK_EVERY_S", 0.001)
     monkeypatch.setattr(alert_dispatch, "_PATIENCE_S", 0.01)
     monkeypatch.setattr("services.status.incidents.customers._PATIENCE_S", 0.01)
-    here = Installation(engine, started(), targets=("app", "db"))
+    here = AlertingStatus(engine, started(), targets=("app", "db"))
     await asyncio.to_thread(here.alerts, 1)
     task = asyncio.create_task(here.instance.dispatcher.run(lambda: True, 0, lambda: None))
     yield here
@@ -134,5 +134,5 @@ async def test_requests_are_answered_between_two_targets_with_many_outages(engin
 
     order = []
     monkeypatch.setattr(alert_dispatch, "find_recent_outages", find_slowly)
-    await Installation(engine).instance.dispatcher.dispatch()
+    await AlertingStatus(engine).instance.dispatcher.dispatch()
     assert order == ["request", "second target"]

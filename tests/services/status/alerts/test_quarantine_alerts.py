@@ -13,8 +13,8 @@ from shared.database import read_transaction
 from shared.web.support_client import SupportClient
 from tests.kit.databases import SetClock
 from tests.kit.waiting import eventually
-from tests.services.status.alerts.test_alert_delivery import add, bodies, emails, hand_over, support
-from tests.services.status.kit.alerting import Installation
+from tests.services.status.kit.alert_emails import add, bodies, emails, hand_over, support
+from tests.services.status.kit.alerting import AlertingStatus
 from tests.services.support.kit import basics as desk
 
 __all__ = ["support"]
@@ -29,7 +29,7 @@ async def ask_support(watch, url):
 def test_people_are_alerted_once_an_hour_and_json_webhooks_never(engine, support, monkeypatch):
     monkeypatch.setattr(quarantine_alerts, "_ASK_EVERY_S", 0.02)
     program, chat = add(engine, alerts=ALERT_KINDS), add(engine, alerts=("ticket",), format="slack")
-    here, inbox = Installation(engine), desk.Inbox(support, SetClock())
+    here, inbox = AlertingStatus(engine), desk.Inbox(support, SetClock())
     desk.add_customers(support, inbox.clock)
     title = "Customer email in quarantine: A-1"
 

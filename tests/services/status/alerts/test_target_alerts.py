@@ -13,13 +13,13 @@ from shared.alerts.pacing import BURST
 from shared.alerts.wording import describe_alert
 from shared.topics import PROBE_TARGETS
 from tests.services.sla.kit.story import announced, cancelled, started
-from tests.services.status.kit.alerting import Installation, Instance, words
+from tests.services.status.kit.alerting import AlertingStatus, Instance, words
 from tests.services.status.kit.basics import ON_BOTH
 
 
 def test_a_private_target_that_is_down_and_back_makes_two_alerts(engine):
     ended = started("S-9", "A-9"), cancelled("2026-11-05", "S-9", "A-9")
-    here = Installation(engine, started(), started("S-2"), started("S-3", "A-2"), *ended)
+    here = AlertingStatus(engine, started(), started("S-2"), started("S-3", "A-2"), *ended)
     here.down(
         because=[("tcp:443", "bern", "refused"), ("tcp:443", "paris", "refused"), ("icmp", "bern", None)]
     )
@@ -40,7 +40,7 @@ def test_a_private_target_that_is_down_and_back_makes_two_alerts(engine):
 
 
 def test_it_needs_neither_the_sla_service_nor_the_replica(engine):
-    here = Installation(engine, started())
+    here = AlertingStatus(engine, started())
     here.is_sla_away, here.instance.replica.problem = True, "the journal is still being read"
     here.down()
     (alert,) = here.alerts()
@@ -49,7 +49,7 @@ def test_it_needs_neither_the_sla_service_nor_the_replica(engine):
 
 def test_targets_that_fail_together_make_one_alert_and_a_rolling_failure_few(engine):
     targets = [f"app-{number:03}" for number in range(100)]
-    here = Installation(engine, targets=targets)
+    here = AlertingStatus(engine, targets=targets)
     here.down(*targets[:60])
     (alert,) = here.alerts()
     assert alert.title == "Down: app-000, app-001, app-002 and 57 more"
@@ -63,7 +63,7 @@ def test_targets_that_fail_together_make_one_alert_and_a_rolling_failure_few(eng
 
 
 def test_a_flapping_target_is_reported_once_and_again_when_it_has_settled(engine):
-    here, titles = Installation(engine), []
+    here, titles = AlertingStatus(engine), []
     for _ in range(20):
         here.down()
         titles += here.titles(2)
@@ -80,7 +80,7 @@ def test_a_flapping_target_is_reported_once_and_again_when_it_has_settled(engine
 
 
 def test_unmeasured_time_neither_ends_an_outage_nor_begins_one(engine):
-    here = Installation(engine)
+    here = AlertingStatus(engine)
     here.down()
     assert here.titles(1) == ["Down: app"]
     here.publish(events.TargetStateChanged("app", here.clock(), "unmeasured", here.clock(), ()))
@@ -96,7 +96,7 @@ def test_unmeasured_time_neither_ends_an_outage_nor_begins_one(engine):
 
 
 def test_maintenance_is_named_and_an_outage_that_outlasts_it_is_reported_again(engine):
-    here = Installation(engine, announced("2026-11-10 12:00", "2026-11-10 13:00"))
+    here = AlertingStatus(engine, announced("2026-11-10 12:00", "2026-11-10 13:00"))
     here.down()
     (planned,) = here.alerts(2)
     assert planned.title == "Down during maintenance: app"
@@ -114,7 +114,7 @@ def test_maintenance_is_named_and_an_outage_that_outlasts_it_is_reported_again(e
 
 @pytest.mark.parametrize("keeps_snapshot", [True, False])
 def test_a_restart_repeats_nothing_and_reports_what_happened_meanwhile(engine, keeps_snapshot):
-    here = Installation(engine, targets=("app", "db", "mail"))
+    here = AlertingStatus(engine, targets=("app", "db", "mail"))
     here.down()
     assert here.titles(1) == ["Down: app"]
     here.start(keeps_snapshot=keeps_snapshot)
@@ -129,7 +129,7 @@ def test_a_restart_repeats_nothing_and_reports_what_happened_meanwhile(engine, k
 
 @ON_BOTH
 def test_two_instances_alert_once_also_when_one_lags_behind(engine):
-    here = Installation(engine)
+    here = AlertingStatus(engine)
     lagging = Instance(here)
     here.down()
     for one in (here.instance, lagging):
@@ -148,7 +148,7 @@ def test_two_instances_alert_once_also_when_one_lags_behind(engine):
 
 
 def test_topics_that_are_restored_record_by_record_repeat_nothing(engine):
-    here = Installation(engine, started())
+    here = AlertingStatus(engine, started())
     here.publish(events.TicketOpened("A-1", "S-1", "T-1", "down", "bug", Instant(here.now + 1)))
     here.wait(1)
     for minutes in (120, 80):
@@ -166,7 +166,7 @@ def test_topics_that_are_restored_record_by_record_repeat_nothing(engine):
 
 
 def test_the_first_start_reports_what_is_down_now_and_nothing_that_is_over(engine):
-    here = Installation(engine, targets=("app", "db", "gone"), is_started=False)
+    here = AlertingStatus(engine, targets=("app", "db", "gone"), is_started=False)
     here.down("db", "gone")
     here.targets = ("app", "db")
     here.wait(3 * 24 * 60)
@@ -179,7 +179,7 @@ def test_the_first_start_reports_what_is_down_now_and_nothing_that_is_over(engin
 
 
 def test_imported_and_corrected_outages_and_removed_targets_are_no_news(engine):
-    here = Installation(engine, started(), targets=("app", "db"))
+    here = AlertingStatus(engine, started(), targets=("app", "db"))
     here.wait(600)
     since = Instant(here.now - 5 * HOUR)
     for imported in (True, False):
@@ -194,7 +194,7 @@ def test_imported_and_corrected_outages_and_removed_targets_are_no_news(engine):
 
 
 def test_a_state_that_is_dated_far_ahead_hides_no_outage(engine):
-    here = Installation(engine)
+    here = AlertingStatus(engine)
     for days, state in ((300, "down"), (301, "up")):
         here.publish(
             events.TargetStateChanged("app", Instant(here.now + days * DAY), state, here.clock(), ())
@@ -205,7 +205,7 @@ def test_a_state_that_is_dated_far_ahead_hides_no_outage(engine):
 
 
 def test_targets_that_fail_again_do_not_delay_the_alert_about_a_new_one(engine):
-    here = Installation(engine, targets=("app", "web", "db"))
+    here = AlertingStatus(engine, targets=("app", "web", "db"))
     for target in ("app", "web") * 3:
         here.down(target)
         here.alerts(0.2)
@@ -217,7 +217,7 @@ def test_targets_that_fail_again_do_not_delay_the_alert_about_a_new_one(engine):
 
 def test_an_outage_that_ends_while_its_alert_is_held_back_is_still_told_as_down(engine):
     others = [f"app-{number}" for number in range(BURST)]
-    here = Installation(engine, targets=[*others, "db"])
+    here = AlertingStatus(engine, targets=[*others, "db"])
     for target in others:
         here.down(target)
         here.alerts(0.1)

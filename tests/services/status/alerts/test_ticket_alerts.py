@@ -9,7 +9,7 @@ from garant import events
 from garant.terms import BUILT_IN
 from garant.time import DAY, Instant
 from tests.services.sla.kit.story import started
-from tests.services.status.kit.alerting import Installation, published, words
+from tests.services.status.kit.alerting import AlertingStatus, published, words
 
 
 def opened(here, ticket="T-1", severity="down", ago_ms=0, subscription="S-1"):
@@ -22,7 +22,7 @@ def changed(here, severity, ticket="T-1"):
 
 @pytest.fixture
 def here(engine):
-    installation = Installation(engine, started())
+    installation = AlertingStatus(engine, started())
     installation.wait(1)
     return installation
 
@@ -63,7 +63,7 @@ def test_tickets_that_came_while_the_service_was_stopped_make_one_alert(here, ke
 
 
 def test_a_backlog_a_rejected_event_and_tickets_from_before_the_first_start_are_no_news(engine):
-    here = Installation(engine, started(), is_started=False)
+    here = AlertingStatus(engine, started(), is_started=False)
     here.publish(opened(here))
     here.wait(1)
     here.start()
@@ -73,7 +73,7 @@ def test_a_backlog_a_rejected_event_and_tickets_from_before_the_first_start_are_
 
 
 def test_a_ticket_without_a_promise_is_reported_without_a_deadline(engine):
-    here = Installation(engine, published(replace(BUILT_IN, support=None, quota=None)), started())
+    here = AlertingStatus(engine, published(replace(BUILT_IN, support=None, quota=None)), started())
     here.wait(1)
     here.publish(opened(here), opened(here, "T-2", subscription=None))
     (alert,) = here.alerts()

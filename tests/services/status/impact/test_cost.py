@@ -4,10 +4,9 @@ import asyncio
 
 import pytest
 
-from garant.client.status.incidents import IncidentOutage
 from garant.money import parse_amount
 from services.status.impact import cost
-from services.status.impact.cost import CostCache, compute_cost
+from services.status.impact.cost import CostCache
 from services.status.incidents.customers import find_affected
 from tests.services.audit.kit.budgets import tight_november
 from tests.services.audit.kit.exclusions import excluded
@@ -24,22 +23,11 @@ from tests.services.sla.kit.story import (
     started,
     state,
 )
+from tests.services.status.kit.incidents import cost_of, outage
 
 SHORT, LONG = ("2026-11-03 10:00", "2026-11-03 12:00"), ("2026-11-20 08:00", "2026-11-21 14:00")
 BREACH = ("2026-11-12 06:00", "2026-11-12 18:00")
 ANOTHER = ("2026-11-10 10:00", "2026-11-10 12:00")
-
-
-def outage(start, end, target="app"):
-    times = {"starts_at": instant(start), "ends_at": end and instant(end)}
-    return IncidentOutage(
-        target=target, name=target, down_ms=0, is_included=True, has_exclusion=False, **times
-    )
-
-
-def cost_of(story, *outages):
-    shares = compute_cost(replica_of(story), outages, story.now)
-    return {one.credit: (one.with_outages, one.without_outages, one.is_expected) for one in shares}
 
 
 @pytest.mark.parametrize(

@@ -54,7 +54,7 @@ class Instance:
         asyncio.run(self.dispatcher.dispatch())
 
 
-class Installation:
+class AlertingStatus:
     """It begins on 10 November, which allows 216 minutes down at 99.5%. `targets` were up all month."""
 
     def __init__(self, engine, *before, targets=("app",), is_started=True):

@@ -10,7 +10,7 @@ from services.status.public.protocol import File, UpToDate
 from services.status.site.origin import PageFeed
 from services.status.writing import writer as page_writer
 from tests.kit.waiting import until
-from tests.services.status.page.test_page_writer import Pages
+from tests.services.status.kit.pages import Pages
 
 NAMED = {"/a.html": b"newer", "/b.html": None}
 ALL = NAMED | {"/c.html": b"newer"}

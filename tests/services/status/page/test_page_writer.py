@@ -3,67 +3,21 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
 from pathlib import Path
 
 import pytest
 
 from garant.client.support.profile import Brand
-from garant.time import HOUR
-from services.status.history.consumer import EventConsumer
-from services.status.history.projection import PageProjection
 from services.status.pages.locale import LOCALES
 from services.status.pages.page_folder import PageFolder
-from services.status.site.config import load
 from services.status.writing import writer as page_writer
-from services.status.writing.text_watcher import TextWatcher, WrittenTexts
-from services.status.writing.writer import PageWriter
+from services.status.writing.text_watcher import WrittenTexts
 from shared.database import wall_clock
-from shared.settings import KafkaSettings
 from tests.kit.logos import BRAND
 from tests.kit.waiting import until
 from tests.services.status.kit import sites
 from tests.services.status.kit.basics import incident, update
-
-
-class Pages:
-    """The pages of a folder and all that they are made from, without a broker."""
-
-    def __init__(self, home: Path) -> None:
-        self.folder = home / "status"
-        self.folder.mkdir(exist_ok=True)
-        self.written = TextWatcher(home / "status.texts")
-        projection = PageProjection(load(None), wall_clock(), HOUR)
-        self.consumer = EventConsumer(KafkaSettings(), projection, home / "snapshot", 60.0, wall_clock)
-        self.writer = PageWriter(projection, self.consumer, self.written, self.folder, wall_clock)
-        self.site_on_disk, self.beats = None, []
-
-    def catch_up(self) -> None:
-        """All events and incidents are read."""
-        self.consumer.caught_up = True
-        self.written.replace(self.written.texts)
-        self.writer.request_write()
-
-    async def request_writes(self) -> None:
-        """Asks three times, and waits each time until the writer has considered it."""
-        for _ in range(3):
-            self.beats.clear()
-            self.writer.request_write()
-            await until(lambda: self.beats)
-
-    def front(self) -> str:
-        return (self.folder / "index.html").read_text()
-
-    @asynccontextmanager
-    async def writing(self) -> AsyncIterator[None]:
-        def note_written() -> None:
-            self.site_on_disk = self.writer.complete_site
-
-        task = asyncio.create_task(self.writer.run(lambda: self.beats.append(None), note_written))
-        yield
-        task.cancel()
-        await asyncio.wait({task})
+from tests.services.status.kit.pages import Pages
 
 
 @pytest.fixture

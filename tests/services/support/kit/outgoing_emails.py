@@ -2,15 +2,30 @@
 
 from __future__ import annotations
 
+import asyncio
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from datetime import date
+from decimal import Decimal
 from pathlib import Path
 
 import trustme
+from msgspec.structs import replace
 from sqlalchemy import Connection, Engine
 
+from garant import events
+from garant.choices import Language
 from garant.client.support.outbox import ListedEmail
+from garant.terms import BUILT_IN, Exact, HolidayHours, Maintenance, Terms, Tier, Tiers, Week
+from services.support.email.sending.delivery import deliver_emails
 from services.support.email.sending.outbox import list_emails, queue_email
 from services.support.email.writing.compose_email import Email, make_message_id
+from services.support.email.writing.render_email import RenderedEmail, render_email
+from services.support.mail_servers.options import DeliveryOptions, SmtpRelay
+from services.support.notifications.template_values import terms_values
 from shared.database import read_transaction, wall_clock, write_transaction
+from tests.kit.mail.relay import Relay
+from tests.kit.waiting import WITHIN_S
 from tests.services.support.kit.basics import ANNA, OUR_ADDRESS
 
 EMAIL = Email(
@@ -66,3 +81,51 @@ def make_certificate(certificate: Path) -> Path:
     key = certificate.with_suffix(".key")
     authority.issue_cert("localhost").private_key_and_cert_chain_pem.write_to_path(key)
     return key
+
+
+SHARED_ADDRESS = DeliveryOptions(OUR_ADDRESS, poll_s=0.02)
+
+
+@asynccontextmanager
+async def delivering(
+    engine: Engine, relay: Relay, options: DeliveryOptions = SHARED_ADDRESS
+) -> AsyncIterator[None]:
+    """Deliver emails for as long as the block lasts."""
+    server = SmtpRelay(relay.host, relay.port, local_name="test.example", timeout_s=WITHIN_S)
+    task = asyncio.create_task(deliver_emails(engine, server, options, wall_clock))
+    try:
+        yield
+    finally:
+        task.cancel()
+        await asyncio.wait({task})
+
+
+JOURNAL = events.JournalPosition(0, 1, 0, "00")
+COMMON = {
+    "name": "Anna Rochat",
+    "vendor": "Acme SA",
+    "product": "Acme Suite",
+    "support_address": "support@acme.example",
+    "terms_url": "https://acme.example/terms",
+}
+OTHER_TERMS = replace(
+    BUILT_IN,
+    uptime=replace(
+        BUILT_IN.uptime,
+        credit=Tiers((Tier(Decimal("99.5"), Decimal("10")), Tier(Decimal("95"), Decimal("50.5")))),
+        maintenance=Maintenance(excluded=True, notice_hours=48),
+    ),
+    outage=replace(BUILT_IN.outage, credit=Exact()),
+    support=replace(
+        BUILT_IN.support,
+        week=Week(mon=(("08:00", "12:00"), ("13:00", "17:30")), sat=(("09:00", "12:00"),)),
+        holidays=(date(2027, 8, 1), HolidayHours(date(2027, 12, 24), ())),
+    ),
+)
+
+
+def render_terms(
+    language: Language, terms: Terms = BUILT_IN, version: str = "2027", **more: str
+) -> RenderedEmail:
+    event = events.TermsNoticeDue("A-1", version, date(2027, 1, 1), JOURNAL)
+    return render_email("terms", language, COMMON | terms_values(event, terms, language) | more)

@@ -45,10 +45,10 @@ from tests.services.support.kit.basics import (
     open_ticket,
     support_settings,
 )
-from tests.services.support.mail.reading.test_attachments import answer
-from tests.services.support.mail.sending.test_delivery import delivering
-from tests.services.support.mail.test_receive_emails import Receiver, mailbox
-from tests.services.support.tickets.inbox.test_smtp_server import running
+from tests.services.support.kit.imap import Receiver, mailbox
+from tests.services.support.kit.mail_intake import running
+from tests.services.support.kit.mime import answer
+from tests.services.support.kit.outgoing_emails import delivering
 
 PHOTO = Random(1).randbytes(4_000_000)
 COPIES = [f"copy{number}@demo.example" for number in range(20)]

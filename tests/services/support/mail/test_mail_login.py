@@ -22,8 +22,8 @@ from tests.kit.mail.imap_proxy import imap_proxy
 from tests.kit.token_server import CLIENT_ID, CLIENT_SECRET, token_server
 from tests.kit.waiting import until
 from tests.services.support.kit.basics import ANNA, OUR_ADDRESS, mailbox_settings
+from tests.services.support.kit.imap import Receiver, append, mailbox, tls_before
 from tests.services.support.kit.outgoing_emails import make_certificate
-from tests.services.support.mail.test_receive_emails import Receiver, append, mailbox, tls_before
 
 DATA = b"Subject: a\r\n\r\nb\r\n"
 LOGIN = {"smtp_user": "support", "smtp_password": "hunter2"}

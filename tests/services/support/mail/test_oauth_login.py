@@ -19,8 +19,8 @@ from tests.kit.mail.oauth_server import OAuthServer
 from tests.kit.token_server import CLIENT_ID, CLIENT_SECRET, service_account_key, token_server
 from tests.kit.waiting import until
 from tests.services.support.kit.basics import support_database, support_settings
+from tests.services.support.kit.mail_intake import append, email, rows, watching
 from tests.services.support.kit.outgoing_emails import queue, read_states
-from tests.services.support.tickets.inbox.test_mailbox import append, email, rows, watching
 
 pytestmark = [pytest.mark.mail, pytest.mark.needs("postfix", "dovecot", "root")]  # GreenMail has no OAuth
 

@@ -8,7 +8,7 @@ from sqlalchemy import update
 from garant import events
 from garant.time import MINUTE, format_instant
 from services.support.tables import outgoing_emails
-from tests.services.support.notifications.test_notifications import ANNA, BEAT, YEAR, Support, at
+from tests.services.support.kit.notifications import ANNA, BEAT, YEAR, Support, at
 
 CORRECTION = "Rectification de vos heures de support (S-1)"
 USED_UP = "Vos heures de support sont épuisées (S-1)"

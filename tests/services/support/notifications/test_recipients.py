@@ -3,23 +3,15 @@
 from __future__ import annotations
 
 import pytest
-from sqlalchemy import insert, update
+from sqlalchemy import update
 
 from garant.choices import Role
 from garant.time import DAY, HOUR, MINUTE
 from services.support.notifications.recipients import list_alert_recipients, list_ticket_staff
 from services.support.settings import SupportSettings
-from services.support.tables import outgoing_emails, staff
+from services.support.tables import outgoing_emails
 from tests.services.support.kit.basics import open_ticket
-
-NOW = "2026-11-06T09:00:00Z"
-
-
-def add_staff(engine, **roles):
-    with engine.begin() as connection:
-        for name, role in roles.items():
-            row = {"person": name, "name": name, "email": f"{name}@vendor.example", "roles": [role]}
-            connection.execute(insert(staff).values(row | {"invited": name != "sso"}))
+from tests.services.support.kit.staff import NOW, add_staff
 
 
 @pytest.mark.parametrize(

@@ -11,7 +11,6 @@ import pytest
 from sqlalchemy import Engine, update
 
 from garant.choices import LANGUAGES, Language
-from garant.time import parse_instant
 from services.support.email.writing.compose_email import compose_email
 from services.support.notifications.paused_addresses import MOST_BOUNCES
 from services.support.notifications.status_page import write_status_email
@@ -19,50 +18,7 @@ from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails
 from shared.database import write_transaction
 from shared.requests.support.status_notifications import StatusNotification
-
-AT = "2026-11-24T15:21:00.000Z"
-NOW = parse_instant(AT)
-UNSUBSCRIBE = "https://status.acme.example/fr/unsubscribe/" + "t" * 60
-
-ABOUT: dict[str, dict[str, Any]] = {
-    "confirm": {
-        "confirm_url": "https://status.acme.example/fr/confirm/x",
-        "hours": 48,
-        "components": ["API"],
-    },
-    "change": {
-        "condition": "up",
-        "components": [{"name": "API", "at": AT, "lasted_ms": 8_100_000}, {"name": "Web", "at": AT}],
-    },
-    "incident": {
-        "title": "Slow answers",
-        "status": "identified",
-        "paragraphs": ["We found it.", "A fix is on its way."],
-        "at": AT,
-        "components": [],
-        "url": "https://status.acme.example/fr/incidents/i1/",
-    },
-    "maintenance": {"phase": "announced", "starts_at": AT, "ends_at": AT, "components": ["API"]},
-    "corrected": {"components": ["API"], "periods": ["2026-11-01", "2026-06"]},
-}
-
-
-def notification(
-    kind: str = "change", language: str = "fr", id: str = "news/1/s1", **more: Any
-) -> dict[str, Any]:
-    return {
-        "id": id,
-        "contact": "status-s1",
-        "to": "anna@demo.example",
-        "language": language,
-        "vendor": "Acme SA",
-        "product": "Acme Suite",
-        "zone": "Europe/Zurich",
-        "page_url": f"https://status.acme.example/{language}/",
-        "unsubscribe_url": "" if kind == "confirm" else UNSUBSCRIBE,
-        "about": {"kind": kind, **ABOUT[kind]},
-        **more,
-    }
+from tests.services.support.kit.status_emails import ABOUT, AT, NOW, UNSUBSCRIBE, notification
 
 
 def compose(**values: Any) -> bytes:

@@ -12,7 +12,6 @@ from msgspec.structs import replace
 from cli.local.ports import free_port
 from garant import events
 from garant.choices import LANGUAGES
-from garant.client.support.contacts import Contact
 from garant.events.codec import encode
 from garant.events.terms import terms_event
 from garant.terms import BUILT_IN, BUILT_IN_SUPPORT, BUILT_IN_UPTIME, Cap, CreditTerms, Plan
@@ -31,11 +30,11 @@ from tests.kit.ordered_producer import ordered_producer
 from tests.kit.own_words import EXCLUSIONS, MARKUP, URL, clause, with_words
 from tests.kit.stored_terms import store_terms
 from tests.kit.waiting import until
-from tests.services.support.mail.writing.test_email_templates import OTHER_TERMS, render_terms
-from tests.services.support.notifications.test_notifications import YEAR, Support, notice, subscribed
+from tests.services.support.kit.notifications import YEAR, Support, notice, subscribed
+from tests.services.support.kit.outgoing_emails import OTHER_TERMS, render_terms
+from tests.services.support.kit.status_emails import ANNA
 
 DAY = date(2027, 1, 1)
-ANNA = Contact("C-1", "A-1", ("anna@demo.example",), "Anna", "en")
 
 
 def uptime(percent):

@@ -34,7 +34,7 @@ from tests.services.support.kit.basics import (
     set_deadline,
     support_settings,
 )
-from tests.services.support.tickets.test_outage_tickets import report
+from tests.services.support.kit.tickets import report
 
 MAX, IDA = "max@garant.example", "ida@agency.example"
 CARLA, STRANGER = "carla@other.example", "zoe@elsewhere.example"

@@ -6,7 +6,7 @@ import pytest
 
 from services.support.installation.staff.staff_access import find_due_link
 from shared.requests.support.staff import StaffLinkRequest
-from tests.services.support.notifications.test_recipients import NOW, add_staff
+from tests.services.support.kit.staff import NOW, add_staff
 
 ALERT = {"alert": "a1", "at": NOW, "zone": "UTC", "about": {"type": "test"}}
 TO = {"to": "anna@customer.example", "language": "en"}

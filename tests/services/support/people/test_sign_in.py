@@ -23,9 +23,9 @@ from shared.database import read_transaction, wall_clock, write_transaction
 from shared.security.link_secrets import LINK_SECRET
 from tests.kit.waiting import until
 from tests.services.support.kit.basics import ANNA, Inbox, add_customers, email, support_settings
-from tests.services.support.kit.outgoing_emails import read_outbox
-from tests.services.support.mail.sending.test_bounces import FAILED, report
-from tests.services.support.mail.sending.test_delivery import delivering
+from tests.services.support.kit.mime import FAILED, report
+from tests.services.support.kit.outgoing_emails import delivering, read_outbox
+from tests.services.support.kit.tickets import do
 
 SETTINGS = support_settings(portal_url="https://my.acme.example/", vendor="Acme SA")
 OTHER = "rossi@demo.example"
@@ -34,11 +34,6 @@ OTHER = "rossi@demo.example"
 @pytest.fixture(autouse=True)
 def customers(engine, clock):
     add_customers(engine, clock)
-
-
-def do(engine, function, *arguments):
-    with write_transaction(engine) as connection:
-        return function(connection, *arguments)
 
 
 def ask(engine, now, address=ANNA, page="/"):

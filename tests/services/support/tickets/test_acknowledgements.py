@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 from datetime import date
-from email import message_from_bytes
-from email.policy import default
 from types import SimpleNamespace as Row
 from typing import Any
 
@@ -16,7 +14,6 @@ from garant.choices import LANGUAGES, Language
 from garant.client.support.contacts import Recipient
 from garant.events import (
     FirstResponseSent,
-    JournalPosition,
     QuotaOpened,
     QuotaRestored,
     QuotaUsed,
@@ -31,7 +28,6 @@ from garant.events import (
     TicketWithdrawn,
 )
 from garant.time import HOUR, Instant, parse_instant
-from services.support.consumer import ConsumedEvent, handle_events
 from services.support.email.writing.render_email import RenderedEmail
 from services.support.email.writing.translations import format_instant, severity_keywords
 from services.support.tables import (
@@ -46,8 +42,9 @@ from services.support.tables import (
 from services.support.tickets.acknowledgements import render_acknowledgement
 from services.support.tickets.ticket_events import record_event
 from shared.database import write_transaction
-from shared.topics import DEADLINES, QUOTA, SUBSCRIPTION_EVENTS, Topic
+from shared.topics import QUOTA, SUBSCRIPTION_EVENTS
 from tests.services.billing.kit.basics import started
+from tests.services.support.kit.acknowledgements import Log, at, one_line, parse, plain_text
 from tests.services.support.kit.basics import (
     ANNA,
     MONDAY,
@@ -63,21 +60,6 @@ DUE = parse_instant("2026-11-24T15:30:00.000Z")
 YEAR = date(2026, 1, 1)
 
 
-class Log:
-    """The log as support reads it; each record is one further on its partition."""
-
-    def __init__(self, inbox: Inbox) -> None:
-        self.inbox = inbox
-        self.offset = -1
-
-    def publish(self, *events: Any, topic: Topic = DEADLINES, offset: int | None = None) -> None:
-        records = []
-        for event in events:
-            self.offset = self.offset + 1 if offset is None else offset
-            records.append(ConsumedEvent(topic, 0, self.offset, event))
-        handle_events(self.inbox.engine, self.inbox.settings, records, self.inbox.clock)
-
-
 @pytest.fixture
 def inbox(engine: Engine) -> Inbox:
     clock = SetClock(MONDAY)
@@ -90,29 +72,12 @@ def log(inbox: Inbox) -> Log:
     return Log(inbox)
 
 
-def at(offset: int, index: int = 0) -> JournalPosition:
-    return JournalPosition(0, offset, index, "")
-
-
 def due(ticket: str = "T-000001", revision: int = 1, entry: int = 7, account: str = "A-1") -> ResponseDue:
     return ResponseDue(account, "S-1", ticket, revision, "moderate", DUE, Instant(DUE - HOUR), "v", at(entry))
 
 
 def uncovered(account: str = "unknown") -> TicketUncovered:
     return TicketUncovered(account, "T-000001", at(7))
-
-
-def parse(row: Any) -> Any:
-    return message_from_bytes(row.data, policy=default)
-
-
-def plain_text(row: Any) -> str:
-    """The text of an email that we send, on one line."""
-    return one_line(parse(row).get_body(("plain",)).get_content())
-
-
-def one_line(text: str) -> str:
-    return " ".join(text.split())
 
 
 def test_the_customer_is_told_when_the_first_response_is_due(inbox: Inbox, log: Log) -> None:

@@ -19,16 +19,10 @@ from tests.services.support.kit.basics import (
     set_deadline,
     store_email,
 )
+from tests.services.support.kit.tickets import found
 
 BEA = {"Garant-Author": "bea"}
 REPLY = "In-Reply-To: <1@demo.example>"
-
-
-def found(http: httpx.Client, **wanted: Any) -> list[str]:
-    """The subjects of the tickets that the API finds."""
-    response = http.get("/tickets", params=wanted)
-    assert response.status_code == 200, response.text
-    return [ticket["subject"] for ticket in response.json()]
 
 
 @pytest.fixture

@@ -14,8 +14,8 @@ from services.support.tickets.merge_tickets import decide_merge
 from tests.services.audit.kit.replicas import replica_of
 from tests.services.sla.kit.story import started
 from tests.services.support.kit.basics import STAFF, email
-from tests.services.support.tickets.test_moved_ticket_figures import NOVEMBER, responses
-from tests.services.support.tickets.test_resolutions import TICKET, Desk
+from tests.services.support.kit.resolutions import TICKET, Desk
+from tests.services.support.kit.tickets import NOVEMBER, responses
 
 NOW, SECOND = 1_000, "T-000002"
 ON_SQLITE = pytest.mark.parametrize("database", ["sqlite"], indirect=True)

@@ -2,24 +2,19 @@
 
 from __future__ import annotations
 
-from datetime import date
-
 import pytest
 from msgspec.structs import replace
 
 from garant import events
 from garant.time import DAY, HOUR, MINUTE
-from services.sla.figures.account_month import read_account_month
 from services.sla.figures.report_months import tally_account
 from services.support.tickets.find_tickets import list_tickets
 from services.support.tickets.move_ticket import reassign_ticket
 from shared.database import write_transaction
 from shared.requests.support.tickets import TicketFilter
 from tests.services.audit.kit.replicas import replica_of
-from tests.services.support.tickets import test_resolutions
-from tests.services.support.tickets.test_resolutions import SUPPORT, TERMS, TICKET, Desk
-
-NOVEMBER = date(2026, 11, 1)
+from tests.services.support.kit.resolutions import SUPPORT, TERMS, TICKET, Desk
+from tests.services.support.kit.tickets import NOVEMBER, responses
 
 
 def move(desk, ticket, account):
@@ -27,10 +22,6 @@ def move(desk, ticket, account):
         new, _ = reassign_ticket(connection, desk.settings, ticket, account, None, None, desk.clock)
     desk.wait(ticket=new)
     return new
-
-
-def responses(desk, account):
-    return read_account_month(replica_of(desk.story), account, NOVEMBER, desk.clock()).responses
 
 
 @pytest.mark.slow
@@ -44,7 +35,7 @@ def test_a_ticket_that_moves_there_and_back_counts_for_its_present_customer(
 ):
     if not pays:
         support = replace(SUPPORT, late_credit=None, resolution=None)
-        monkeypatch.setattr(test_resolutions, "TERMS", replace(TERMS, support=support))
+        monkeypatch.setattr("tests.services.support.kit.resolutions.TERMS", replace(TERMS, support=support))
     desk, ticket = Desk(engine, "down"), TICKET
     if answered_after:
         desk.wait(answered_after)

@@ -10,10 +10,9 @@ from msgspec.structs import replace
 from sqlalchemy import insert, update
 from sqlalchemy import text as sql
 
-from garant.choices import LANGUAGES
 from garant.events import FirstResponseSent, ResponseDue, SeverityChanged, TicketOpened
 from garant.terms import BUILT_IN, BUILT_IN_SUPPORT, SupportTerms
-from garant.time import DAY, HOUR, MINUTE, format_instant
+from garant.time import HOUR, MINUTE, format_instant
 from services.support.installation.profile.store import is_outage_severity_unchosen, read_profile
 from services.support.subscriptions.outages import may_down_be_slower
 from services.support.subscriptions.store import apply_subscription_events
@@ -26,8 +25,9 @@ from tests.kit.databases import KINDS, empty_url
 from tests.kit.stored_terms import store_terms
 from tests.kit.waiting import eventually
 from tests.services.sla.kit.story import cancelled, started
+from tests.services.support.kit.acknowledgements import Log, at, plain_text
 from tests.services.support.kit.basics import ANNA, OUR_ADDRESS, Inbox, add_customers, email, open_ticket
-from tests.services.support.tickets.test_acknowledgements import Log, at, plain_text
+from tests.services.support.kit.tickets import report
 
 CARLA = "carla@other.example"
 PAGE = "https://status.example/it/incidents/abc/"
@@ -38,18 +38,6 @@ NIGHT = {"down": "12h", "serious": None, "moderate": None, "limited": None}
 def inbox(engine, clock, http):
     add_customers(engine, clock)
     return Inbox(engine, clock, portal_url="https://portal.example")
-
-
-def report(http, now, *, began=-10 * MINUTE, down=True, incident=None):
-    """Reports as the status service does. `began` is relative to `now`, and `incident` is a URL."""
-    span, of = [now + began, now + 5 * MINUTE], ["S-1"]
-    outage = {"starts_at": span[0], "ends_at": None, "spans": [span]}
-    target = {"names": dict.fromkeys(LANGUAGES, "Shop"), "subscriptions": of, "outages": [outage]}
-    about = {"incident": "abc", "title": {"it": "Login lento"}, "opened_at": format_instant(span[0])}
-    about["url"] = {"it": incident} if incident else {}
-    incidents = [] if incident is None else [{"about": about, "subscriptions": of, "span": span}]
-    body = {"since": now - DAY, "targets": [target] if down else [], "incidents": incidents}
-    assert http.put("/outages", json=body).status_code == 204
 
 
 def write(inbox, subject="Nothing works", **more):

@@ -23,7 +23,7 @@ from tests.services.support.kit.basics import (
     set_deadline,
     support_settings,
 )
-from tests.services.support.mail.sending.test_bounces import FAILED, report
+from tests.services.support.kit.mime import FAILED, report
 
 UGO, ZOE = "ugo@demo.example", "zoe@partner.example"
 BEA = {"Garant-Author": "bea"}

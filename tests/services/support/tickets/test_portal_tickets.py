@@ -1,7 +1,6 @@
 """What the portal learns of tickets: the customer's own, and of their threads only what the customer has."""
 
 import base64
-import secrets
 
 import pytest
 from sqlalchemy import update
@@ -9,7 +8,7 @@ from sqlalchemy import update
 from services.support.tables import messages
 from shared.database import write_transaction
 from tests.services.support.kit.basics import ANNA, OUR_ADDRESS, STAFF, Inbox, add_customers, set_deadline
-from tests.services.support.tickets.participants.test_participants import (
+from tests.services.support.kit.participants import (
     CARLA,
     FIRST,
     MAX,
@@ -19,10 +18,10 @@ from tests.services.support.tickets.participants.test_participants import (
     Desk,
     api_settings,
 )
+from tests.services.support.kit.tickets import TOKEN, ask
 
 __all__ = ["api_settings"]
 
-TOKEN = secrets.token_urlsafe(32)
 ON_SQLITE = pytest.mark.parametrize("database", ["sqlite"], indirect=True)
 
 
@@ -31,11 +30,6 @@ def desk(engine, http, clock, monkeypatch):
     monkeypatch.setenv("GARANT_PORTAL_TOKEN", TOKEN)
     add_customers(engine, clock)
     return Desk(Inbox(engine, clock), http)
-
-
-def ask(desk, path="", account="A-1", **query):
-    headers = {"Authorization": f"Bearer {TOKEN}"}
-    return desk.http.get(f"/portal/accounts/{account}/tickets{path}", headers=headers, params=query)
 
 
 def thread(desk, ticket=FIRST, account="A-1"):

@@ -7,7 +7,7 @@ from services.support.tables import ticket_words
 from shared.database import read_transaction, write_transaction
 from shared.database.text_search import contains_text
 from tests.services.support.kit.basics import PERSON, open_ticket
-from tests.services.support.tickets.test_find_tickets import found
+from tests.services.support.kit.tickets import found
 
 TYPED = {
     "Bäckerei": ("backerei", "baeckerei", "BÄCKEREI", "Ba\u0308ckerei", "aecker"),

@@ -9,7 +9,7 @@ from services.support.tickets.undelivered_replies import follow_replies
 from services.support.tickets.worklist import find_next_ticket
 from shared.database import write_transaction
 from tests.services.support.kit.basics import ANNA, STAFF, set_deadline
-from tests.services.support.tickets.participants.test_participants import (
+from tests.services.support.kit.participants import (
     FIRST,
     RE,
     UGO,

@@ -6,7 +6,7 @@ from threading import Barrier
 import pytest
 
 from tests.services.support.kit.basics import ANNA, api_client
-from tests.services.support.tickets.participants.test_participants import (
+from tests.services.support.kit.participants import (
     FIRST,
     RE,
     UGO,

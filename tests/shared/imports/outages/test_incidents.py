@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.shared.imports.outages.test_table import OUTAGE, problems, read, spans
+from tests.shared.kit.outage_tables import OUTAGE, problems, read, spans
 
 EXPORTS = Path(__file__).parent / "exports"
 TIMES = "2026-03-04 09:00,2026-03-04 10:30"

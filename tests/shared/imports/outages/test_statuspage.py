@@ -12,33 +12,14 @@ from services.sla.audit.outage_import import statuspage
 from services.sla.audit.outage_import.problems import ImportRefused
 from services.sla.audit.outage_import.table import read_outages
 from services.sla.audit.outage_import.targets import KnownTargets
+from tests.shared.kit.outage_tables import MAJOR, MIXED, SLOW, UP, at, incident, update
 
 KNOWN = KnownTargets({"shop": "Shop", "mail": "Mail"})
 PERIOD = parse_instant("2025-01-01T00:00:00Z"), parse_instant("2025-03-05T00:00:00Z")
-UP, SLOW, PARTIAL, MAJOR = "operational", "degraded_performance", "partial_outage", "major_outage"
-
-
-def at(time):
-    return time if "T" in time else f"2025-03-04T{time}:00.250Z"
-
-
-def update(time, old=None, new=None, name="Shop", code="c1", **fields):
-    affected = [{"code": code, "name": name, "old_status": old, "new_status": new}] if new else None
-    times = {"created_at": at(time), "display_at": at(time)}
-    return {"status": "identified", **times, "affected_components": affected, **fields}
-
-
-def incident(*updates, resolved="20:00", name="Errors", **fields):
-    state = {"status": "resolved" if resolved else "identified", "resolved_at": resolved and at(resolved)}
-    own = {"id": name, "name": name, "impact": "major", "created_at": updates[0]["display_at"]}
-    return {**own, **state, "incident_updates": updates[::-1], **fields}
 
 
 def outage(start="09:00", end="10:00", title="Errors", **component):
     return incident(update(start, UP, MAJOR, **component), update(end, MAJOR, UP, **component), name=title)
-
-
-MIXED = incident(update("09:00", UP, PARTIAL), update("10:00", PARTIAL, MAJOR), update("12:00", MAJOR, UP))
 
 
 def read(content, named=(), count_partial=False, period=PERIOD):

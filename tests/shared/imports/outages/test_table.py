@@ -4,32 +4,13 @@ from __future__ import annotations
 
 import pytest
 
-from garant.time import format_instant, parse_instant
+from garant.time import parse_instant
 from services.sla.audit.outage_import.period import read_period_end, read_zone
-from services.sla.audit.outage_import.problems import MESSAGES, ImportRefused
-from services.sla.audit.outage_import.table import read_outages
-from services.sla.audit.outage_import.targets import KnownTargets
+from services.sla.audit.outage_import.problems import MESSAGES
 from shared.locales.locale import read_translations
+from tests.shared.kit.outage_tables import OUTAGE, PERIOD, problems, read, spans
 
-KNOWN = KnownTargets({"shop": "Webshop Müller", "mail": "Mail"}, {"shop": "shop.example"})
-PERIOD = parse_instant("2026-01-01T00:00:00Z"), parse_instant("2026-12-01T00:00:00Z")
-OUTAGE = ("shop", "2026-03-04T09:00:00.000Z", "2026-03-04T10:30:00.000Z")
 ROW = "shop,2026-03-04 09:00,2026-03-04 10:30"
-
-
-def read(text, zone="UTC", named=()):
-    return read_outages(text.encode(), PERIOD, zone, named, KNOWN)
-
-
-def spans(text, state="down", **options):
-    found = (one for one in read(text, **options).spans if one.state == state)
-    return [(one.target, format_instant(one.starts_at), format_instant(one.ends_at)) for one in found]
-
-
-def problems(text, **options):
-    with pytest.raises(ImportRefused) as refusal:
-        read(text, **options)
-    return [one.message for one in refusal.value.problems]
 
 
 @pytest.mark.parametrize(

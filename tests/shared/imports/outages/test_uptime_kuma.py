@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.shared.imports.outages.test_table import problems, spans
+from tests.shared.kit.outage_tables import problems, spans
 
 MANUAL = Path(__file__).parents[4] / "docs" / "how-to" / "import-outages.md"
 STATUSES = "dupm"

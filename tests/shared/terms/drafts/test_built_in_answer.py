@@ -18,7 +18,7 @@ from shared.database import wall_clock
 from shared.web.support_client import SupportClient
 from tests.cli.kit.commands import TOKEN, garant, refusal, run, serve_api
 from tests.kit.stored_terms import store_terms
-from tests.services.status.registry.terms.test_plans_in_use import GOLD, journal_of
+from tests.services.status.kit.plans import GOLD, journal_of
 from tests.services.support.kit.basics import support_database
 from tests.shared.kit.status_api import serve_terms
 

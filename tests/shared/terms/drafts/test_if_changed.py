@@ -19,7 +19,7 @@ from shared.terms.drafts.preview import request_body
 from shared.terms.drafts.template import file_fields
 from tests.cli.kit.commands import garant, refusal, serve_api
 from tests.kit.own_words import WORDS
-from tests.shared.terms.drafts.test_publish import published
+from tests.shared.kit.status_api import published
 
 __all__ = ["published"]
 TERMS = Path(__file__).with_name("all_fields.yaml").read_text().replace("2027-01-01", "2020-01-01")

@@ -25,14 +25,9 @@ from shared.terms.drafts.preview import request_body
 from tests.cli.kit.commands import TOKEN, garant, refusal, run, serve_api
 from tests.services.billing.kit.basics import RULES, billing_database
 from tests.services.support.kit.basics import support_database
-from tests.shared.kit.status_api import serve_terms
+from tests.shared.kit.status_api import published
 
-
-@pytest.fixture
-def published(tmp_path, clean_environment):
-    clean_environment.setenv("GARANT_HOME", str(tmp_path))  # without the tokens of billing and support
-    with serve_terms(tmp_path) as events:
-        yield events
+__all__ = ["published"]
 
 
 @pytest.fixture

@@ -5,14 +5,14 @@ from playwright.sync_api import expect
 
 from services.billing.settings import BillingSettings
 from tests.services.billing.kit.basics import credit
+from tests.services.billing.kit.invoice_documents import text_of
 from tests.services.billing.kit.seller import rules_with_seller
-from tests.services.billing.statements.test_statements import text_of
-from tests.services.console.conftest import find_accessibility_problems
 from tests.services.console.kit.console import form_token
-from tests.services.console.screens.test_invoices import open_page, others_away
+from tests.services.console.kit.running import find_accessibility_problems
+from tests.services.console.kit.some_services import open_page, others_away
+from tests.services.portal.kit.pages import unexplained  # noqa: F401
 from tests.services.portal.kit.portal import new_portal
 from tests.services.portal.kit.portal_services import CLAIMABLE, portal_services
-from tests.services.portal.test_pages import unexplained  # noqa: F401
 
 PAGE, STATEMENT = f"/credits/{CLAIMABLE}", "/statements/2026-11.pdf"
 

@@ -6,10 +6,10 @@ from services.billing.api import build_api
 from services.billing.credits.claims.store import list_claims
 from tests.cli.kit.commands import TOKEN, serve_api
 from tests.kit.databases import SetClock
-from tests.services.billing.credits.test_write_offs import end_with, write_off
 from tests.services.billing.kit.basics import CREDIT, RULES, Billing, billing_database, credit
-from tests.services.console.conftest import find_accessibility_problems, follow_main_action
-from tests.services.console.screens.test_invoices import open_page, others_away
+from tests.services.billing.kit.write_offs import end_with, write_off
+from tests.services.console.kit.running import find_accessibility_problems, follow_main_action
+from tests.services.console.kit.some_services import open_page, others_away
 
 TIER = {
     **{"rule": "tiers", "exact": "300", "fee": "3000", "percent_of_fee": "10"},

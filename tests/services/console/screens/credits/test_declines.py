@@ -7,8 +7,8 @@ import pytest
 from garant.client import BILLING
 from garant.client.billing.customer_emails import SWITCH_CUSTOMER_EMAILS
 from tests.services.console.kit.console import form_token, new_console, sign_in
+from tests.services.portal.kit.pages import read, services, unexplained  # noqa: F401
 from tests.services.portal.kit.portal_services import CLAIMABLE
-from tests.services.portal.test_pages import read, services, unexplained  # noqa: F401
 
 pytestmark = pytest.mark.usefixtures("kafka", "unexplained")
 PAGE = f"/credits/{CLAIMABLE}"

@@ -19,8 +19,8 @@ from services.billing.credits.ledger import read_entries
 from tests.cli.kit.commands import TOKEN, garant, refusal, serve_api
 from tests.kit.databases import SetClock
 from tests.services.billing.kit.basics import CREDIT, RULES, Billing, billing_database, credit
-from tests.services.console.conftest import find_accessibility_problems
-from tests.services.console.screens.test_invoices import others_away
+from tests.services.console.kit.running import find_accessibility_problems
+from tests.services.console.kit.some_services import others_away
 
 
 @pytest.fixture

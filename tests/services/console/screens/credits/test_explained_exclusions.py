@@ -6,13 +6,13 @@ import pytest
 
 from garant.client import BILLING
 from services.console.screens.credits.customer_page import link_address
-from tests.kit.waiting import eventually
+from tests.services.audit.kit.excluded_outage import CREDIT, OUTAGE, UPTIME, after_close
 from tests.services.audit.kit.exclusions import CAUSE, excluded
-from tests.services.audit.test_exclusions import CREDIT, OUTAGE, UPTIME, after_close
 from tests.services.console.kit.console import new_console
+from tests.services.console.kit.credits import explained_page
 from tests.services.portal.kit import portal_services
+from tests.services.portal.kit.pages import words
 from tests.services.portal.kit.portal import new_portal
-from tests.services.portal.test_calm import words
 
 
 @pytest.mark.slow
@@ -37,8 +37,3 @@ def test_portal_and_shared_link_explain_the_credit_that_is_lost_and_the_one_that
             shown = "Total downtime: 2 days 2 h", "excluded: 1 day 16 h", CAUSE, "3.29 instead of CHF 9.86"
             assert [one for one in (sentence, *shown) if one not in words(page)] == [], words(page)
             assert [one for one in ("olga", "secret", "<our>", "maintenance") if one in page.lower()] == []
-
-
-def explained_page(client, path):
-    eventually(lambda: "Verified." in client.get(f"{path}/explanation?after=9").text)
-    return client.get(path).text

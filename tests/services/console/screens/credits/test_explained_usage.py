@@ -6,12 +6,13 @@ import pytest
 
 from garant.client import BILLING
 from services.console.screens.credits.customer_page import link_address
-from tests.services.audit.test_products_usage_and_claims import UPTIME, capped_story
+from tests.services.audit.kit.excluded_outage import UPTIME
+from tests.services.audit.kit.explanations import capped_story
 from tests.services.console.kit.console import new_console
-from tests.services.console.screens.credits.test_explained_exclusions import explained_page
+from tests.services.console.kit.credits import explained_page
 from tests.services.portal.kit import portal_services
+from tests.services.portal.kit.pages import words
 from tests.services.portal.kit.portal import new_portal
-from tests.services.portal.test_calm import words
 
 SHOWN = (
     "(CHF 3,650.00 / 365 days + CHF 3,000.00 of usage / 30 days) × 12 h",

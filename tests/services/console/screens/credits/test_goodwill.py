@@ -11,7 +11,7 @@ from garant.client import BILLING
 from garant.time import DAY, format_instant
 from services.console.screens.status_page.impact import _read_goodwill
 from tests.cli.kit.commands import garant
-from tests.services.console.conftest import find_accessibility_problems, signed_in
+from tests.services.console.kit.running import find_accessibility_problems, signed_in
 
 
 @pytest.fixture

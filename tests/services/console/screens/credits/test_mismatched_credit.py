@@ -9,10 +9,10 @@ from garant.events.codec import encode
 from garant.money import Amount
 from services.billing.subscriptions.store import read_events, read_subscription
 from shared.kafka.blocking_reader import Record
-from tests.services.billing.credits.test_mismatched_credits import compare
 from tests.services.billing.kit.basics import credit
-from tests.services.console.conftest import find_accessibility_problems
-from tests.services.console.screens.test_invoices import open_page, others_away
+from tests.services.billing.kit.findings import compare
+from tests.services.console.kit.running import find_accessibility_problems
+from tests.services.console.kit.some_services import open_page, others_away
 from tests.services.portal.kit.portal_services import portal_services
 
 

@@ -7,12 +7,12 @@ from services.billing.credits.holds.store import update_reviews
 from services.billing.tables import unconfirmed_credits
 from shared.database import write_transaction
 from tests.services.billing.kit.basics import credit
-from tests.services.billing.statements.test_statements import text_of
-from tests.services.console.conftest import find_accessibility_problems
-from tests.services.console.screens.test_invoices import open_page, others_away
+from tests.services.billing.kit.invoice_documents import text_of
+from tests.services.console.kit.running import find_accessibility_problems
+from tests.services.console.kit.some_services import open_page, others_away
+from tests.services.portal.kit.pages import unexplained  # noqa: F401
 from tests.services.portal.kit.portal import new_portal
 from tests.services.portal.kit.portal_services import CLAIMABLE, portal_services
-from tests.services.portal.test_pages import unexplained  # noqa: F401
 
 
 def test_staff_mark_the_ticked_credits(browser, start_console, tmp_path, monkeypatch, unexplained):  # noqa: F811

@@ -16,8 +16,8 @@ from garant.client import BILLING, SUPPORT
 from garant.home import home_folder
 from shared.security.tokens import caller_token
 from tests.kit.waiting import eventually
-from tests.services.console.conftest import find_accessibility_problems, signed_in
-from tests.services.console.screens.customers.test_customers import start_subscription
+from tests.services.console.kit.customers import start_subscription
+from tests.services.console.kit.running import find_accessibility_problems, signed_in
 
 
 def _write_email(sender: str) -> Any:

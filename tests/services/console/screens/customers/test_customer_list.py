@@ -25,8 +25,8 @@ from tests.cli.kit.commands import TOKEN, serve_api
 from tests.kit.databases import KINDS, SetClock
 from tests.services.audit.kit.budgets import ServedBudgets, tight_november
 from tests.services.billing.kit.basics import RULES, billing_database, started
-from tests.services.console.conftest import find_accessibility_problems, signed_in
 from tests.services.console.kit.console import new_console, sign_in
+from tests.services.console.kit.running import find_accessibility_problems, signed_in
 from tests.services.support.kit.basics import FRIDAY, add_customers, add_subscription, support_database
 
 PAST, TODAY, LATER = date(2026, 1, 1), date(2026, 11, 20), date(2027, 1, 1)

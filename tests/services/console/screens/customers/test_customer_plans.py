@@ -5,63 +5,25 @@ import re
 from datetime import date
 
 import pytest
-from fastapi import FastAPI
 from msgspec.structs import replace
 
 from garant.client import BILLING
 from garant.events.sla import QuarterFigures
-from services.billing.api import build_api
 from services.billing.credits.holds.store import store_closed_months
 from services.billing.subscriptions.store import record_event
 from services.sla.audit.credit_preview import preview_credits
 from shared.kafka.publish import publish_events
-from tests.cli.kit.commands import TOKEN, garant, serve_api
-from tests.kit.databases import SetClock
+from tests.cli.kit.commands import garant
 from tests.kit.plans import NO_UPTIME, QUARTERLY, with_plans
 from tests.kit.stored_terms import store_terms
-from tests.services.billing.kit.basics import RULES, Billing, billing_database, month_closed, started
+from tests.services.billing.kit.basics import month_closed, started
 from tests.services.billing.kit.short_outage import publish_short_outage
-from tests.services.console.kit.console import answer_batches, form_token, new_console, sign_in
+from tests.services.console.kit.plans import CHANGE, NEW, billing, console, send
 from tests.services.sla.kit.story import changed
 
-NEW, CHANGE = "/customers/subscriptions/new", "/customers/subscriptions/S-1/change"
-SOLD = {
-    "price": "1200.00",
-    "deployment": "cloud",
-    "picked": "T-1",
-    "targets": "",
-    "no_targets_confirmed": "yes",
-}
+__all__ = ["billing", "console"]
+
 NAME = "<b>Gold & Co"
-
-
-@pytest.fixture
-def billing(tmp_path, clean_environment):
-    clock = SetClock("2026-01-15T12:00:00.000Z")
-    clean_environment.setenv("GARANT_SLA_URL", "http://127.0.0.1:1")
-    others = answer_batches(FastAPI())
-    others.get("/{path:path}")(lambda path: {} if path == "measuring" else [])
-    with (
-        billing_database("sqlite", tmp_path) as engine,
-        serve_api(build_api(engine, RULES, TOKEN, clock, list, list), "billing"),
-        serve_api(others, "support"),
-        serve_api(others, "status"),
-    ):
-        yield Billing(engine, clock)
-
-
-@pytest.fixture
-def console(billing, tmp_path):
-    console = new_console(tmp_path, billing.clock)
-    sign_in(console, "bruno")
-    return console
-
-
-def send(console, path, **fields):
-    page = console.get(path).text
-    last_event = re.search(r'name="last_event" value="(\d+)"', page)
-    fields |= {"form": form_token(page), "last_event": last_event[1] if last_event else ""}
-    return console.post(path, data=SOLD | fields)
 
 
 def plan_on(day):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import secrets
 from collections.abc import Iterator
-from datetime import date, timedelta
+from datetime import timedelta
 from pathlib import Path
 
 import pytest
@@ -12,30 +12,23 @@ from fastapi import FastAPI, Response
 from playwright.sync_api import Browser, Page, Route, expect
 
 from garant.client import BILLING, SUPPORT
-from garant.terms import BUILT_IN
 from services.billing.api import build_api as build_billing_api
-from shared.calendar import local_date
-from shared.clock import wall_clock
 from shared.user_input.words import matches
 from tests.cli.kit.commands import TOKEN, serve_api
 from tests.kit.databases import SetClock
 from tests.kit.waiting import eventually
 from tests.services.billing.kit.basics import RULES, billing_database
 from tests.services.billing.kit.customer_imports import id_of
-from tests.services.console.conftest import (
+from tests.services.console.kit.console import OWN, form_token
+from tests.services.console.kit.customers import start_subscription, today, unavailable
+from tests.services.console.kit.running import (
     StartConsole,
     find_accessibility_problems,
     follow_main_action,
     pick,
     signed_in,
 )
-from tests.services.console.kit.console import OWN, form_token
 from tests.services.support.kit.basics import FRIDAY
-
-
-def today() -> date:
-    """The vendor's date, which the forms suggest; this machine's may be another."""
-    return local_date(wall_clock(), BUILT_IN.zone)
 
 
 @pytest.fixture
@@ -43,15 +36,6 @@ def page(browser: Browser, address: str) -> Iterator[Page]:
     """Bruno's browser."""
     with signed_in(browser, address, "Bruno") as page:
         yield page
-
-
-def start_subscription(in_days: int = 0) -> str:
-    """A customer of its own, whose id is that of its subscription, too."""
-    id = f"customer-{secrets.token_hex(4)}"
-    body = {"account": id, "subscription": id, "deployment": "cloud", "targets": [], "price": "1200.00"}
-    starts_on = str(today() + timedelta(days=in_days))
-    BILLING.post("/subscriptions", {**body, "term": "year", "starts_on": starts_on, "language": "de"})
-    return id
 
 
 def events_of(account: str) -> list[tuple[str, str | None]]:
@@ -466,12 +450,6 @@ def test_targets_are_picked_among_a_thousand_and_kept_while_their_list_is_away(
         send(page)
         changed = BILLING.get("/subscription-events", account=id)[-1]["event"]
         assert (changed["price"], changed["targets"]) == ("1300.00", [*picked, "t-5"])
-
-
-def unavailable(api: FastAPI) -> FastAPI:
-    """Lets an API answer 503 wherever it has no route."""
-    api.api_route("/{path:path}", methods=["GET", "POST", "PUT"])(lambda: Response(status_code=503))
-    return api
 
 
 def test_a_customer_may_have_a_name_alone_and_an_address_in_any_script(page: Page) -> None:

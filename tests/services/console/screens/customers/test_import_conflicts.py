@@ -6,14 +6,14 @@ from playwright.sync_api import expect
 
 from garant.client import BILLING
 from tests.services.billing.kit.customer_imports import SOLD
-from tests.services.console.screens.customers.test_import_customers import (  # noqa: F401
+from tests.services.console.kit.customer_import import (  # noqa: F401
     PAGE,
     bruno,
     check_look,
     send,
     vendor,
 )
-from tests.services.console.screens.test_invoices import open_page
+from tests.services.console.kit.some_services import open_page
 
 
 def sheet(price):

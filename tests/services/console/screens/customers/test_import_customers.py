@@ -11,62 +11,32 @@ from services.console.pages.renderer import read_locale
 from services.console.screens.customers.import_report import explain_finding
 from shared.customer_import.findings import MESSAGES, Finding
 from shared.user_input.sheets.tables import MAX_TABLE_BYTES
-from tests.kit.databases import SetClock
 from tests.kit.plans import with_plans
 from tests.kit.stored_terms import store_terms
-from tests.repository.test_texts import fields
-from tests.services.billing.imports.test_import_mapping import stored as stored_fields
-from tests.services.billing.imports.test_worded_sheets import BRITISH, settle_in_britain
-from tests.services.billing.kit.basics import Billing, billing_database
-from tests.services.billing.kit.customer_imports import ADDRESS, MUSTER, SOLD, TARGETS, id_of, open_vendor
-from tests.services.console.conftest import find_accessibility_problems, pick
+from tests.repository.kit.translations import fields
+from tests.services.billing.kit.customer_imports import (
+    BRITISH,
+    SOLD,
+    TARGETS,
+    id_of,
+    settle_in_britain,
+)
+from tests.services.billing.kit.customer_imports import stored as stored_fields
 from tests.services.console.kit.console import form_token, new_console, sign_in
-from tests.services.console.screens.test_invoices import open_page
+from tests.services.console.kit.customer_import import (
+    PAGE,
+    SHEET,
+    bruno,
+    check_look,
+    read_seen,
+    send,
+    subscriptions,
+    vendor,
+)
+from tests.services.console.kit.running import find_accessibility_problems, pick
+from tests.services.console.kit.some_services import open_page
 
-PAGE = "/customers/subscriptions/import"
-SHEET = f"""{SOLD},{ADDRESS},invoice_from,ends_on,targets,contacts,colour
-S-1,A-1,1'200.00,year,01.04.2025,{MUSTER},,,shop,Eva Muster <eva@muster.example>,red
-S-2,A-2,100,month,2025-12-01,<b>Bäckerei</b>,3550,Langnau,b@baeck.example,,2026-06-01,shop,,
-S-3,A-3,2400,year,2026-01-01,Société SA,1204,Genève,c@societe.example,2026-01-01,,api,,
-S-4,A-4,much,year,2026-01-01,{MUSTER},,,shpo,,
-S-5,A-5,600,year,2025-07-01,{MUSTER},,,api,,
-"""
-
-
-@pytest.fixture
-def vendor(tmp_path, clean_environment):
-    clean_environment.setenv("GARANT_KAFKA_BOOTSTRAP", "127.0.0.1:1")
-    with (
-        billing_database("sqlite", tmp_path) as engine,
-        open_vendor(Billing(engine, SetClock()), "sqlite", tmp_path) as vendor,
-    ):
-        yield vendor
-
-
-@pytest.fixture
-def bruno(vendor, tmp_path):
-    console = new_console(tmp_path, vendor.billing.clock)
-    sign_in(console, "bruno")
-    return console
-
-
-def send(console, file=SHEET, **values):
-    values.setdefault("currency", "CHF")
-    values["form"] = form_token(console.get(PAGE).text)
-    return console.post(PAGE, data=values, files={"file": ("customers.csv", file)})
-
-
-def read_seen(preview):
-    return re.search('name="seen" value="([^"]+)"', preview.text)[1]
-
-
-def subscriptions():
-    return [one["subscription"] for one in BILLING.get_all("/subscriptions")]
-
-
-def check_look(page):
-    assert find_accessibility_problems(page) == []
-    assert page.evaluate("document.documentElement.scrollWidth") <= 360
+__all__ = ["bruno", "vendor"]
 
 
 def test_a_file_is_previewed_imported_and_its_waiting_invoices_decided(

@@ -4,9 +4,9 @@ from playwright.sync_api import expect
 
 from tests.cli.kit.commands import garant, run
 from tests.services.billing.kit.customer_imports import SOLD
-from tests.services.console.screens.customers.test_import_customers import PAGE, subscriptions, vendor  # noqa: F401
-from tests.services.console.screens.test_invoices import open_page
-from tests.shared.user_input.test_hidden_rows import untidy_workbook
+from tests.services.console.kit.customer_import import PAGE, subscriptions, vendor  # noqa: F401
+from tests.services.console.kit.some_services import open_page
+from tests.shared.kit.workbooks import untidy_workbook
 
 ROWS = [[f"S-{number}", "A-1", 1200, "year", "2027-02-01", "CHF", "shop"] for number in (1, 2, 3)]
 DATA = untidy_workbook([[*SOLD.split(","), "currency", "targets"], *ROWS], hidden=[2], struck=["B4"])

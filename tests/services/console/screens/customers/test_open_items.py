@@ -11,9 +11,9 @@ from shared.user_input.period_prices import convert_price, is_far_from
 from tests.cli.kit.commands import TOKEN, garant, garant_json, refusal, run, serve_api
 from tests.kit.databases import SetClock
 from tests.services.billing.kit.basics import CREDIT, RULES, Billing, billing_database, credit
-from tests.services.console.conftest import find_accessibility_problems
 from tests.services.console.kit.console import form_token, new_console, sign_in
-from tests.services.console.screens.test_invoices import open_page, others_away
+from tests.services.console.kit.running import find_accessibility_problems
+from tests.services.console.kit.some_services import open_page, others_away
 
 JANUARY, FEBRUARY = "2026-000001", "2026-000002"
 YEARLY = "subscription billing-period S-1 2026-01-22 --term year --price"

@@ -12,7 +12,7 @@ from tests.kit.databases import SetClock
 from tests.kit.target_list import listed, serve_targets
 from tests.services.billing.kit.basics import RULES, billing_database
 from tests.services.console.kit.console import form_token, new_console, sign_in
-from tests.services.console.screens.customers.test_customers import unavailable
+from tests.services.console.kit.customers import unavailable
 
 NEW, CHANGE = "/customers/subscriptions/new", "/customers/subscriptions/S-1/change"
 SOLD = {"account": "A-1", "subscription": "S-1", "price": "100", "currency": "CHF", "term": "year"}

@@ -9,13 +9,13 @@ from playwright.sync_api import expect
 from garant.client import BILLING
 from services.sla.figures.account_month import read_account_month
 from tests.cli.kit.commands import serve_api
-from tests.services.audit.figures.test_worst_target_and_usage import close, two_outages
-from tests.services.billing.subscriptions.test_usage import miss
+from tests.services.audit.kit.months import close, two_outages
+from tests.services.billing.kit.missed_months import miss
 from tests.services.console.kit.console import answer_batches, form_token, sign_in
-from tests.services.console.screens.customers.test_customer_plans import NEW, billing, console, send  # noqa: F401
-from tests.services.console.screens.customers.test_import_customers import check_look, read_seen
-from tests.services.console.screens.test_invoices import open_page
-from tests.shared.user_input.test_hidden_rows import untidy_workbook
+from tests.services.console.kit.customer_import import check_look, read_seen
+from tests.services.console.kit.plans import NEW, billing, console, send  # noqa: F401
+from tests.services.console.kit.some_services import open_page
+from tests.shared.kit.workbooks import untidy_workbook
 
 # ruff: noqa: F811
 

@@ -23,9 +23,14 @@ from shared.locations.formats import FORMATS
 from shared.settings import KafkaSettings
 from tests.kit.databases import SetClock
 from tests.kit.waiting import WITHIN_S, eventually
-from tests.services.console.conftest import find_accessibility_problems, follow_main_action, pick, signed_in
 from tests.services.console.kit.console import form_token, new_console, sign_in
 from tests.services.console.kit.crawler import signed_in_client
+from tests.services.console.kit.running import (
+    find_accessibility_problems,
+    follow_main_action,
+    pick,
+    signed_in,
+)
 from tests.services.probe.kit.receiver import location as configured_location
 
 ODD_NAME = '<img src=x> "Shop" & {co}'

@@ -6,7 +6,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from tests.kit.waiting import eventually
-from tests.services.console.conftest import find_accessibility_problems, signed_in
+from tests.services.console.kit.running import find_accessibility_problems, signed_in
 
 
 def test_a_manager_finds_a_customer_reads_its_report_and_downloads_it(browser, address):

@@ -5,8 +5,8 @@ from __future__ import annotations
 from pathlib import Path
 
 from tests.services.billing.kit.basics import credit
-from tests.services.console.conftest import find_accessibility_problems
-from tests.services.console.screens.reports.test_roll_forward_pages import it  # noqa: F401
+from tests.services.console.kit.roll_forward import it  # noqa: F401
+from tests.services.console.kit.running import find_accessibility_problems
 
 
 def test_a_controller_opens_the_rows_of_a_figure_and_downloads_them(browser, start_console, it):  # noqa: F811

@@ -3,61 +3,31 @@
 from __future__ import annotations
 
 import json
-import os
 import re
 from datetime import date
 from html import unescape
-from types import SimpleNamespace
 
-import pytest
 from click.testing import CliRunner
 
 from cli.commands.roll_forward import show_roll_forward
 from garant.choices import LANGUAGES
-from garant.client import BILLING, STATUS
+from garant.client import STATUS
 from garant.money import Amount, format_amount
 from services.billing.credits.offsets import offset_credits
-from services.billing.credits.roll_forward.api import roll_forward_routes
-from services.billing.customers.api import customer_routes
 from services.billing.invoices.settlements import settle_credit
 from services.billing.restore.history import note_backdated, note_restore
 from services.status.figures.expected_api import expected_credit_routes
 from shared.database import write_transaction
-from shared.web.support_client import SupportClient
-from tests.kit.databases import SetClock
 from tests.services.audit.kit.reported_story import Reported
-from tests.services.audit.reports.test_report_pages import NAME, rows_of
-from tests.services.billing.kit.basics import Billing, billing_database, credit
-from tests.services.console.kit.console import new_console, sign_in
-from tests.services.sla.kit.story import Story, close_month, granted, instant, november, started, state
+from tests.services.audit.kit.reports import NAME, rows_of
+from tests.services.billing.kit.basics import credit
+from tests.services.console.kit.roll_forward import it
+from tests.services.sla.kit.story import Story, close_month, granted, instant, started, state
 from tests.services.status.kit.served_routes import serve_status
 
+__all__ = ["it"]
+
 PAGE = "/reports/roll-forward"
-
-
-@pytest.fixture
-def it(tmp_path):
-    """On 1 December at 01:00, before November is closed. It was down for five hours, and October's credit was
-    granted and partly paid in it."""
-    story, clock = november(("2026-11-10 10:00", "2026-11-10 15:00")), SetClock()
-    reported = Reported(story).follow()
-    with billing_database("sqlite", tmp_path) as engine:
-        billing, clock.now = Billing(engine, clock), instant("2026-11-01 06:00")
-        billing.book(credit("1250.50", period="2026-10"))
-        billing.settle("S-1/uptime/2026-10", "50.00")
-        clock.now = instant("2026-12-01 01:00")
-        status = SupportClient("", lambda: "x" * 32, "GARANT_BILLING_STATUS", "status")
-        with serve_status(
-            expected_credit_routes(reported.replica, clock),
-            roll_forward_routes(engine, status, clock),
-            customer_routes(engine, clock),
-        ):
-            status._url = os.environ["GARANT_BILLING_URL"] = os.environ["GARANT_STATUS_URL"]
-            customer = {"name": NAME, "postal_code": "3000", "town": "Bern", "country": "CH"}
-            BILLING.put("/customers/A-1", customer)
-            console = new_console(tmp_path, clock)
-            sign_in(console, "aude")
-            yield SimpleNamespace(billing=billing, reported=reported, console=console)
 
 
 def run(*arguments):

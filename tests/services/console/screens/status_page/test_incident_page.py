@@ -1,56 +1,17 @@
 """From an alert's email to the credits, on a phone: through all services, the mail server and a browser."""
 
-import threading
-import time
-from email import message_from_bytes, policy
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
-
-import pytest
 from playwright.sync_api import expect
 
-from cli.local.demo.emails import _read_inbox
 from cli.local.mail_server import STAFF
-from garant.client import BILLING, STATUS, SUPPORT
-from garant.time import DAY, format_instant
+from garant.client import BILLING, STATUS
 from tests.kit.waiting import eventually
-from tests.services.console.conftest import find_accessibility_problems, public_page, signed_in
+from tests.services.console.kit.incidents import add_customer, read_emails, shop
+from tests.services.console.kit.running import find_accessibility_problems, public_page, signed_in
+
+__all__ = ["shop"]
 
 AFFECTED = ("florist", "libraire")
 PHONE = {"viewport": {"width": 375, "height": 667}, "is_mobile": True, "has_touch": True}
-
-
-@pytest.fixture
-def shop():
-    """A web server that answers with its `status`."""
-
-    class Handler(BaseHTTPRequestHandler):
-        def do_GET(self):
-            self.send_response(server.status)
-            self.send_header("Content-Length", "0")
-            self.end_headers()
-
-        def log_message(self, *_):
-            pass
-
-    with ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
-        server.status = 200
-        threading.Thread(target=server.serve_forever, daemon=True).start()
-        yield server
-        server.shutdown()
-
-
-def read_emails(address, subject):
-    emails = [message_from_bytes(raw, policy=policy.default) for raw in _read_inbox(address)]
-    return [email for email in emails if subject in email["Subject"]]
-
-
-def add_customer(account, target, language):
-    sold = {"deployment": "cloud", "price": "3100.00", "term": "month", "language": language}
-    starts_on = format_instant(int(time.time() * 1_000) - DAY)[:10]
-    sold |= {"account": account, "subscription": account, "targets": [target], "starts_on": starts_on}
-    BILLING.post("/subscriptions", sold)
-    contact = {"account": account, "name": account.title(), "language": language}
-    SUPPORT.request("PUT", f"/contacts/{account}", contact | {"addresses": [f"{account}@customers.example"]})
 
 
 def test_from_the_alert_to_told_customers_a_post_mortem_an_exclusion_and_goodwill(

@@ -10,14 +10,15 @@ from typing import Any
 import httpx2 as httpx
 from playwright.sync_api import Page, expect
 
-from garant.client import STATUS, SUPPORT
+from garant.client import STATUS
 from garant.events import MaintenanceAnnounced, MaintenanceCancelled, TermsPublished
 from garant.events.codec import decode_event
 from shared.kafka.blocking_reader import read_topic
 from shared.settings import KafkaSettings
 from shared.topics import TERMS_EVENTS, UPTIME_CHANGES, Topic
 from tests.kit.waiting import eventually
-from tests.services.console.conftest import find_accessibility_problems, pick, public_page
+from tests.services.console.kit.browsing import read_emails
+from tests.services.console.kit.running import find_accessibility_problems, pick, public_page
 
 READER = "reader@status.example"
 
@@ -29,12 +30,6 @@ def subscribe(installation: dict[str, str]) -> None:
     (email,) = eventually(lambda: read_emails("status-confirm"))
     (path,) = re.findall(r"/en/confirm/[\w-]+", email["text"])
     assert httpx.post(f"{page}{path}", trust_env=False, timeout=60).status_code == 200
-
-
-def read_emails(purpose: str) -> list[dict[str, Any]]:
-    """The emails for this purpose that support has sent or will send."""
-    found = [one for one in SUPPORT.get("/outbox") if one["purpose"] == purpose]
-    return [SUPPORT.get(f"/outbox/{one['id']}") for one in found]
 
 
 def read_events(installation: dict[str, str], topic: Topic) -> list[Any]:

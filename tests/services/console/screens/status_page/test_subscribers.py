@@ -9,8 +9,8 @@ from playwright.sync_api import Browser, expect
 
 from garant.client import STATUS, SUPPORT
 from tests.cli.kit.commands import garant, run
-from tests.services.console.conftest import find_accessibility_problems, signed_in
-from tests.shared.user_input.test_hidden_rows import untidy_workbook
+from tests.services.console.kit.running import find_accessibility_problems, signed_in
+from tests.shared.kit.workbooks import untidy_workbook
 
 FILE = b"""mode,email,state,components,city
 email,eva@imported.example,active,,Bern

@@ -22,10 +22,9 @@ from tests.cli.kit.commands import serve_api as serve_app
 from tests.kit.databases import SetClock
 from tests.kit.source_files import ROOT
 from tests.services.console.kit.console import form_token, new_console, own_kafka, sign_in
-from tests.services.console.screens.system.test_mailbox_page import use_support_alone
+from tests.services.console.kit.support_alone import NOTHING, use_support_alone
 from tests.services.support.kit.basics import serve_api, support_database
 
-NOTHING = {"address": None} | dict.fromkeys(("sends", "receives", "authenticates"), False)
 MISSING = find_missing(GET_SETUP.read(NOTHING), ConsoleSettings.model_construct())
 
 

@@ -7,7 +7,6 @@ from click.testing import CliRunner
 from sqlalchemy import insert
 
 from cli.commands.email import app
-from cli.local.ports import HOST, free_port
 from garant.time import MINUTE, parse_instant
 from services.support.email.sending.outbox import queue_email
 from services.support.inbox.backlog.choose_emails import mailbox_name
@@ -17,8 +16,8 @@ from services.support.tickets.undelivered_replies import follow_replies
 from shared.database import write_transaction
 from tests.kit.databases import SetClock
 from tests.services.console.kit.console import new_console, sign_in
+from tests.services.console.kit.support_alone import use_support_alone
 from tests.services.support.kit.basics import (
-    TOKEN,
     add_customers,
     api_client,
     open_ticket,
@@ -29,14 +28,6 @@ from tests.services.support.kit.basics import (
 from tests.services.support.kit.outgoing_emails import outgoing_email
 
 SETTINGS = {"address": "help@vendor.example", "mail_provider": "microsoft", "oauth_client_id": "c"}
-
-
-def use_support_alone(environment, url):
-    environment.setenv("GARANT_SUPPORT_URL", url)
-    environment.setenv("GARANT_SUPPORT_TOKEN", TOKEN)
-    for other in ("SLA", "BILLING", "STATUS"):
-        environment.setenv(f"GARANT_{other}_URL", f"http://{HOST}:{free_port()}")
-        environment.setenv(f"GARANT_{other}_TOKEN", TOKEN)
 
 
 @pytest.fixture

@@ -6,9 +6,9 @@ from services.billing.api import build_api
 from services.billing.tables import BILLING_DATABASE
 from tests.cli.kit.commands import TOKEN, garant_json, serve_api
 from tests.kit.databases import migrated_database
-from tests.services.billing.customers.test_seller_abroad import BARE
-from tests.services.billing.invoices.test_invoice_rules import QR_IBAN
 from tests.services.billing.kit.basics import DEFAULT_RULES
+from tests.services.billing.kit.seller import QR_IBAN
+from tests.services.billing.kit.seller_abroad import BARE
 from tests.services.console.kit.console import form_token, new_console, sign_in
 from tests.services.status.kit.basics import clock
 

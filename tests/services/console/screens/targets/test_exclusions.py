@@ -14,7 +14,7 @@ from garant.terms import Clause, Texts
 from services.console.pages.renderer import _environment, read_locale
 from services.console.screens.targets.exclusions import begin_exclusion
 from services.sla.audit.credit_preview import CreditChange, CreditPreview
-from tests.services.console.conftest import find_accessibility_problems
+from tests.services.console.kit.running import find_accessibility_problems
 
 
 def test_an_exclusion_is_previewed_stated_and_withdrawn(olga: Page) -> None:

@@ -13,8 +13,8 @@ from garant.client import BILLING, STATUS
 from shared.user_input.sheets.tables import MAX_TABLE_BYTES
 from tests.cli.kit.commands import serve_api
 from tests.kit.waiting import eventually
-from tests.services.console.conftest import find_accessibility_problems
-from tests.shared.imports.outages.test_statuspage import MIXED, incident, update
+from tests.services.console.kit.running import find_accessibility_problems
+from tests.shared.kit.outage_tables import MIXED, incident, update
 
 
 def list_targets(status: FastAPI, **names: str) -> None:

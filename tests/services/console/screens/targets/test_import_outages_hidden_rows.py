@@ -6,7 +6,7 @@ from playwright.sync_api import Page, expect
 
 from garant.client import STATUS
 from tests.cli.kit.commands import run
-from tests.shared.user_input.test_hidden_rows import untidy_workbook
+from tests.shared.kit.workbooks import untidy_workbook
 
 
 def test_a_struck_outage_counts_only_if_somebody_says_so(olga: Page) -> None:

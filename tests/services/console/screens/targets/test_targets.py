@@ -21,7 +21,7 @@ from shared.topics import UPTIME_CHANGES
 from shared.web.refusals import ignore_refusal
 from tests.kit.garant_up import garant_in
 from tests.kit.waiting import eventually
-from tests.services.console.conftest import find_accessibility_problems, pick, public_page
+from tests.services.console.kit.running import find_accessibility_problems, pick, public_page
 
 ZONE = "Europe/Zurich"
 

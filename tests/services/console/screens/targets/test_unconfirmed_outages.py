@@ -10,7 +10,7 @@ from garant.events.codec import encode
 from garant.time import DAY, HOUR, MINUTE, Instant, format_instant
 from tests.kit.garant_up import garant_in
 from tests.kit.waiting import eventually
-from tests.services.console.conftest import find_accessibility_problems
+from tests.services.console.kit.running import find_accessibility_problems
 
 KUMA = (Evidence("monitor", "kuma", "reported by Uptime Kuma"),)
 

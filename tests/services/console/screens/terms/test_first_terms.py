@@ -24,9 +24,9 @@ from shared.terms.drafts.findings import Finding
 from shared.terms.drafts.shapes import SHAPES
 from tests.cli.kit.commands import TOKEN, garant, serve_api
 from tests.services.billing.kit.basics import RULES, billing_database
-from tests.services.console.conftest import find_accessibility_problems, signed_in
+from tests.services.console.kit.browsing import press
 from tests.services.console.kit.console import form_token, new_console, sign_in
-from tests.services.console.screens.terms.test_terms_editor import press
+from tests.services.console.kit.running import find_accessibility_problems, signed_in
 from tests.services.support.kit.basics import support_database
 from tests.shared.kit.status_api import serve_terms
 

@@ -13,10 +13,9 @@ from shared.terms.drafts.shapes import SHAPES
 from tests.kit.databases import SetClock
 from tests.kit.garant_up import STAFF, empty_environment, running
 from tests.kit.waiting import eventually
-from tests.services.console.conftest import console_address, find_accessibility_problems, signed_in
+from tests.services.console.kit.browsing import press, read_emails
 from tests.services.console.kit.console import form_token, new_console, sign_in
-from tests.services.console.screens.status_page.test_status_page import read_emails
-from tests.services.console.screens.terms.test_terms_editor import press
+from tests.services.console.kit.running import console_address, find_accessibility_problems, signed_in
 from tests.shared.kit.status_api import serve_terms
 
 FIRST = request_body(terms_event("first", date(2024, 1, 1), False, SHAPES["plans"], False))

@@ -39,16 +39,11 @@ from shared.terms.drafts.preview import compare_terms
 from shared.terms.drafts.shapes import SHAPES
 from shared.terms.drafts.traps import find_traps
 from tests.kit.plans import with_plans
-from tests.services.console.conftest import find_accessibility_problems, signed_in
+from tests.services.console.kit.browsing import press
 from tests.services.console.kit.random_terms import random_terms
-from tests.services.status.registry.terms.test_plans_in_use import GOLD, journal_of
+from tests.services.console.kit.running import find_accessibility_problems, signed_in
+from tests.services.status.kit.plans import GOLD, journal_of
 from tests.shared.kit.status_api import serve_terms
-
-
-def press(page, name):
-    with page.expect_response("**/terms/new"):
-        page.get_by_role("button", name=name, exact=True).click()
-    expect(page.locator(".htmx-request")).to_have_count(0)
 
 
 def test_a_vendor_starts_from_a_shape_and_writes_plans(browser, start_console, tmp_path):

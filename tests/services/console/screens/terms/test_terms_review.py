@@ -10,7 +10,7 @@ from playwright.sync_api import expect
 
 from garant.client import STATUS
 from tests.cli.kit.commands import garant
-from tests.services.console.conftest import find_accessibility_problems, signed_in
+from tests.services.console.kit.running import find_accessibility_problems, signed_in
 from tests.shared.kit.status_api import serve_terms
 
 

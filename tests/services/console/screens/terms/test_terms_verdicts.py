@@ -15,9 +15,9 @@ from services.status.terms.api import terms_routes
 from shared.settings import KafkaSettings
 from tests.cli.kit.commands import TOKEN, serve_api
 from tests.kit.databases import migrated_database
-from tests.services.console.conftest import find_accessibility_problems, signed_in
+from tests.services.console.kit.running import find_accessibility_problems, signed_in
 from tests.services.sla.kit.story import published
-from tests.services.status.page.history.test_verdicts import IN_TIME, NOW, TOO_LATE, with_terms
+from tests.services.status.kit.terms import IN_TIME, NOW, TOO_LATE, with_terms
 from tests.shared.kit.status_api import StandInSupport
 
 

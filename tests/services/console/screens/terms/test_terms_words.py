@@ -15,8 +15,8 @@ from services.console.screens.terms.word_fields import list_word_inputs
 from shared.terms.drafts.preview import request_body
 from shared.terms.drafts.shapes import SHAPES
 from tests.kit.own_words import EXCLUSIONS, URL, clause, with_words
-from tests.services.console.conftest import find_accessibility_problems, signed_in
-from tests.services.console.screens.terms.test_terms_editor import press
+from tests.services.console.kit.browsing import press
+from tests.services.console.kit.running import find_accessibility_problems, signed_in
 from tests.shared.kit.status_api import serve_terms
 
 

@@ -5,42 +5,18 @@ import re
 import pytest
 
 from garant.client import SUPPORT
-from services.support.api import build_api
 from services.support.email.reading.parse_email import parse_email
 from services.support.tables import outgoing_emails
-from tests.cli.kit.commands import TOKEN, garant, serve_api
-from tests.kit.databases import SetClock
+from tests.cli.kit.commands import garant
 from tests.services.console.kit.console import form_token, new_console, sign_in
-from tests.services.console.screens.test_invoices import others_away
+from tests.services.console.kit.tickets import MAX, TICKET, inbox
 from tests.services.support.kit.basics import (
     ANNA,
-    FRIDAY,
     STAFF,
-    Inbox,
-    add_customers,
     email,
-    support_database,
 )
 
-TICKET, MAX = "/tickets/T-000001", SUPPORT._replace(author="max")
-PEOPLE = {"anna": ["support"], "max": ["support"], "bea": ["billing"], "gone": []}
-
-
-@pytest.fixture
-def inbox(tmp_path, monkeypatch):
-    with support_database("sqlite", tmp_path) as engine, others_away() as away:
-        for name, value in away.items():
-            monkeypatch.setenv(name.replace("SUPPORT", "BILLING"), value)
-        inbox = Inbox(engine, SetClock(FRIDAY), staff_language="en")
-        add_customers(engine, inbox.clock)
-        inbox.receive(email("No sound"))
-        with serve_api(build_api(engine, inbox.settings, TOKEN, inbox.clock, list, list), "support"):
-            SUPPORT.put("/staff/old", {"name": "Old"})
-            for one, roles in PEOPLE.items():
-                SUPPORT.put(
-                    f"/staff/{one}", {"name": one.title(), "email": f"{one}@v.example", "roles": roles}
-                )
-            yield inbox
+__all__ = ["inbox"]
 
 
 def test_only_a_colleague_is_told_and_their_reply_to_that_stays_internal(inbox):

@@ -13,7 +13,7 @@ from services.support.settings import SupportSettings
 from services.support.tables import SUPPORT_DATABASE
 from shared.database import open_engine, wall_clock, write_transaction
 from tests.kit.waiting import eventually
-from tests.services.console.conftest import find_accessibility_problems, signed_in
+from tests.services.console.kit.running import find_accessibility_problems, signed_in
 
 
 def test_the_external_id_suggests_first_then_a_name_that_one_customer_has_then_contacts():

@@ -13,8 +13,8 @@ from garant.client import BILLING, STATUS, SUPPORT
 from garant.home import home_folder
 from shared.security.tokens import caller_token
 from tests.kit.waiting import eventually
-from tests.services.console.conftest import find_accessibility_problems, signed_in
-from tests.services.console.screens.status_page.test_incident_page import add_customer, read_emails, shop
+from tests.services.console.kit.incidents import add_customer, read_emails, shop
+from tests.services.console.kit.running import find_accessibility_problems, signed_in
 
 __all__ = ["shop"]
 

@@ -11,7 +11,7 @@ from garant.time import HOUR, format_instant
 from services.support.tables import outgoing_emails
 from shared.database import write_transaction
 from tests.services.console.kit.console import form_token, new_console, sign_in
-from tests.services.console.screens.tickets.test_handover import TICKET, inbox
+from tests.services.console.kit.tickets import TICKET, inbox
 from tests.services.support.kit.basics import ANNA, STAFF, email
 
 __all__ = ["inbox"]

@@ -12,11 +12,11 @@ from services.support.tickets.apply_events import apply_deadline_event
 from shared.database import write_transaction
 from tests.cli.kit.commands import garant
 from tests.services.console.kit.console import new_console, sign_in
-from tests.services.console.screens.test_invoices import others_away
+from tests.services.console.kit.some_services import others_away
 from tests.services.portal.kit import portal
 from tests.services.portal.kit.portal_services import portal_services
 from tests.services.support.kit.basics import ANNA, email
-from tests.services.support.notifications.test_notifications import at
+from tests.services.support.kit.notifications import at
 
 
 @pytest.mark.slow

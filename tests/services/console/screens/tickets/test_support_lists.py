@@ -18,7 +18,7 @@ from shared.database import write_transaction
 from tests.cli.kit.commands import TOKEN, serve_api
 from tests.kit.databases import SetClock
 from tests.kit.stored_terms import store_terms
-from tests.services.console.conftest import StartConsole, find_accessibility_problems, signed_in
+from tests.services.console.kit.running import StartConsole, find_accessibility_problems, signed_in
 from tests.services.support.kit.basics import FRIDAY, add_customers, add_quota, store_email, support_database
 from tests.services.support.kit.outgoing_emails import queue, read_states
 

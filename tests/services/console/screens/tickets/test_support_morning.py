@@ -14,9 +14,9 @@ from garant.client import SUPPORT
 from garant.home import home_folder
 from shared.security.tokens import caller_token
 from tests.kit.waiting import eventually
-from tests.services.console.conftest import find_accessibility_problems, signed_in
-from tests.services.console.screens.status_page.test_incident_page import add_customer, read_emails
-from tests.services.console.screens.tickets.test_tickets import BRING_FILE, find_ticket, read_ticket
+from tests.services.console.kit.incidents import add_customer, read_emails
+from tests.services.console.kit.running import find_accessibility_problems, signed_in
+from tests.services.console.kit.tickets import BRING_FILE, find_ticket, read_ticket
 
 CLAIRE, LUC, NORA = "cave@customers.example", "luc.cave@customers.example", "nora.cave@customers.example"
 

@@ -12,8 +12,8 @@ from playwright.sync_api import expect
 from garant.client import SUPPORT
 from services.support.api import build_api
 from tests.cli.kit.commands import TOKEN, serve_api
-from tests.services.console.conftest import find_accessibility_problems, signed_in
 from tests.services.console.kit.console import new_console
+from tests.services.console.kit.running import find_accessibility_problems, signed_in
 from tests.services.support.kit.basics import (
     ANNA,
     FRIDAY,

@@ -7,7 +7,6 @@ import smtplib
 import time
 from collections.abc import Iterator
 from email.message import EmailMessage
-from typing import Any
 
 import pytest
 from playwright.sync_api import Browser, Page, Route, expect
@@ -20,17 +19,10 @@ from garant.time import DAY, Instant, format_instant
 from shared.security.tokens import caller_token
 from tests.kit.garant_up import garant_in
 from tests.kit.waiting import eventually
-from tests.services.console.conftest import find_accessibility_problems, pick, signed_in
+from tests.services.console.kit.running import find_accessibility_problems, pick, signed_in
+from tests.services.console.kit.tickets import BRING_FILE, find_ticket, read_ticket
 
 TEXT = "It stops at page 3."
-BRING_FILE = """(field, [event, name, size]) => {
-  const data = new DataTransfer(), options = { bubbles: true, cancelable: true };
-  data.items.add(new File([new Uint8Array(size)], name));
-  field.dispatchEvent(event === "paste"
-    ? new ClipboardEvent(event, { ...options, clipboardData: data })
-    : new DragEvent(event, { ...options, dataTransfer: data }));
-}"""
-"""Pastes or drops a file of `size` bytes."""
 EARLIER = "On Monday support wrote:\n> Which page?"
 
 
@@ -63,17 +55,6 @@ def write_email(*, is_verified: bool = True) -> str:
 def count_in_inbox(installation: dict[str, str], text: str) -> int:
     """How often `text` stands in the customer's mailbox."""
     return garant_in(installation)("demo", "inbox", CUSTOMER).count(text)
-
-
-def find_ticket(subject: str) -> dict[str, Any]:
-    """The ticket with this subject, once there is one."""
-    found = eventually(lambda: api_client.SUPPORT.get("/tickets", q=subject.split()[-1]))
-    return read_ticket(found[0]["ticket"])
-
-
-def read_ticket(ticket: str) -> dict[str, Any]:
-    details: dict[str, Any] = api_client.SUPPORT.get(f"/tickets/{ticket}")
-    return details
 
 
 def record_forms(page: Page) -> list[str]:

@@ -1,19 +1,13 @@
 """A vendor outside Switzerland answers the first question, and meets no Swiss default after that."""
 
 import re
-from functools import partial
 
 import pytest
 from PIL import Image
 from playwright.sync_api import expect
 
 from garant.choices import LANGUAGES
-from garant.client import SUPPORT
-from services.billing.api import build_api
 from services.billing.invoices.documents.document import invoice_locale
-from services.billing.tables import BRANDS
-from services.support.api import build_api as build_support_api
-from services.support.settings import SupportSettings
 from shared.database import wall_clock
 from shared.locales.locale import Locale, format_for_country
 from shared.profile.region import suggest_settings
@@ -21,36 +15,18 @@ from shared.terms.drafts.public_holidays import read_region
 from shared.terms.drafts.shapes import shape_terms
 from shared.terms.drafts.terms_file import read_terms_file
 from shared.user_input.numbers import read_amount
-from shared.web.support_client import SupportClient
-from tests.cli.kit.commands import TOKEN, garant, garant_json, refusal, run, serve_api
+from tests.cli.kit.commands import garant, garant_json, refusal, run
 from tests.kit.stored_terms import store_terms
-from tests.services.billing.kit.basics import DEFAULT_RULES, billing_database
-from tests.services.console.conftest import find_accessibility_problems, signed_in
 from tests.services.console.kit.console import new_console, sign_in
-from tests.services.support.kit.basics import support_database
-from tests.shared.kit.status_api import serve_terms
+from tests.services.console.kit.running import find_accessibility_problems, signed_in
+from tests.services.console.kit.some_services import databases
+
+__all__ = ["databases"]
 
 BERLIN = "settings set --country Deutschland --currency eur --zone Europe/Berlin --language Deutsch"
 START = "subscription start S-1 --account A-1 --price 1234,50 --starts-on 2026-01-01 --target shop"
 START += " --allow-unknown-targets"
 SWISS = r"(?i:\bchf|z[uü]ri?ch|zurigo|swiss|switz|schweiz|suisse|svizz|[ck]anton)|\bCHE?\b|\.ch\b|\d’\d|MWST"
-
-
-@pytest.fixture
-def databases(tmp_path, clean_environment):
-    """Those of billing and support, whose APIs run beside the one for terms."""
-    clean_environment.setenv("GARANT_SLA_URL", "http://127.0.0.1:1")
-    with (
-        billing_database("sqlite", tmp_path) as billing,
-        support_database("sqlite", tmp_path) as support,
-        serve_api(build_support_api(support, SupportSettings(), TOKEN, wall_clock, list, list), "support"),
-        serve_terms(tmp_path),
-    ):
-        copy = partial(BRANDS.copy, billing, SupportClient(SUPPORT.url, lambda: TOKEN, ""))
-        with serve_api(
-            build_api(billing, DEFAULT_RULES, TOKEN, wall_clock, list, list, copy_profile=copy), "billing"
-        ):
-            yield billing, support
 
 
 def test_the_country_fills_in_the_first_form(databases, browser, start_console):

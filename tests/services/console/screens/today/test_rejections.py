@@ -18,8 +18,8 @@ from shared.database import wall_clock
 from tests.cli.kit.commands import TOKEN, serve_api
 from tests.kit.databases import SetClock
 from tests.kit.garant_up import garant_in
-from tests.services.console.conftest import find_accessibility_problems
 from tests.services.console.kit.console import form_token, new_console, sign_in
+from tests.services.console.kit.running import find_accessibility_problems
 from tests.services.support.kit.basics import support_database
 
 TOPICS = ("subscription.events", "ticket.events", "terms.events", "uptime.changes", "probe.results")

@@ -18,7 +18,7 @@ from services.console.lookups.restore_checklist import build_checklist
 from services.support.email.sending.outbox import queue_email
 from shared.database import write_transaction
 from tests.cli.kit.commands import garant, run
-from tests.cli.local.test_uptime_only_vendor import STAFF_NEVER_READ
+from tests.cli.kit.vendors import STAFF_NEVER_READ
 from tests.kit.databases import SetClock
 from tests.services.billing.kit.basics import Billing
 from tests.services.console.kit.console import form_token, new_console, sign_in

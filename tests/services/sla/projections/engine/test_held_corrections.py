@@ -5,15 +5,29 @@ from random import Random
 import pytest
 from msgspec.structs import replace
 
-from garant.events import ClockAdvanced, CreditGranted, DowntimeCorrected, MonthClosed, SubscriptionStarted
-from garant.events.codec import encode, encode_state
+from garant.events import ClockAdvanced, CreditGranted, DowntimeCorrected, MonthClosed
+from garant.events.codec import encode
 from garant.time import DAY, HOUR, MINUTE, Instant
-from services.sla.runtime.sla_snapshots import Snapshot, decode_snapshot
 from tests.kit.effort import tries
+from tests.services.sla.kit.held_batches import (
+    DOWN_A,
+    DOWN_B,
+    NOW,
+    UP_A,
+    UP_B,
+    customer,
+    random_import,
+    restarted,
+    wait,
+)
+from tests.services.sla.kit.random_histories import (
+    last_months,
+    last_totals,
+    lines_of,
+)
 from tests.services.sla.kit.story import (
     Story,
     changed,
-    corrected,
     credits,
     in_batch,
     instant,
@@ -21,44 +35,13 @@ from tests.services.sla.kit.story import (
     started,
     totals,
 )
-from tests.services.sla.projections.engine.test_sla_properties import (
-    decoded_event,
-    last_months,
-    last_totals,
-    lines_of,
-)
 from tests.system.oracle.random_histories import history
 from tests.system.oracle.random_plan_histories import plan_history
 from tests.system.oracle.random_v3_histories import v3_history
 
-NOW = "2026-12-10 09:00"
-UP_A, UP_B = (corrected("2026-11-01 00:00", "2026-12-01 00:00", "up", target=name) for name in "ab")
-DOWN_A = corrected("2026-11-10 00:00", "2026-11-10 20:00", "down", target="a")
-DOWN_B = corrected("2026-11-10 15:00", "2026-11-11 11:00", "down", target="b")
 BATCH = in_batch(UP_A, UP_B, DOWN_A, DOWN_B)
 """Each outage alone breaks November. Together they are one long outage, which has its own credit instead."""
 LONG_OUTAGE = [("outage/2026-11-10 00:00", "6.58", "6.58")]
-
-
-def customer(now=NOW):
-    story = Story().at(now)
-    story.record(started(targets=("a", "b")))
-    return story
-
-
-def restarted(story):
-    again = Story(decode_snapshot(encode_state(Snapshot(story.projection.history))).history)
-    again.entries, again.now = story.entries, story.now
-    again.emitted, again.emitted_bytes = story.emitted, story.emitted_bytes
-    return again
-
-
-def wait(story):
-    """Lets time pass as the SLA service does, until nothing is held."""
-    emitted = []
-    while story.projection.history.held:
-        emitted += story.pass_time(story.projection.next_due)
-    return emitted
 
 
 def test_a_batch_restates_a_month_once_and_takes_nothing_back():
@@ -133,22 +116,6 @@ def history_with_uptime(seed):
     story = Story()
     closes_a_month = any(months(story.at(at).record(data)) for at, data in lines)
     return lines if closes_a_month else history_with_uptime(seed + 999)
-
-
-def random_import(rng, lines, name):
-    """Corrections of the history's targets in any order, which are recorded within three minutes."""
-    events = [decoded_event(data) for _, data in lines]
-    targets = sorted({name for one in events if isinstance(one, SubscriptionStarted) for name in one.targets})
-    first, now = lines[0][0], rng.choice(lines)[0] - MINUTE
-    corrections = []
-    for _ in range(rng.randint(1, 12)):
-        start = rng.randint(first - 10 * DAY, now)
-        end = min(start + rng.choice((MINUTE, 5 * HOUR, 20 * HOUR, 40 * DAY)), now)
-        state = "up" if end - start > DAY else rng.choice(("down", "down", "up"))
-        corrections.append(corrected(start, end, state, now, rng.choice(targets or ["app"])))
-    published = in_batch(*dict.fromkeys(corrections), name=name)[: rng.choice((None, None, -1))]
-    published += rng.sample(published, rng.randint(0, min(len(published), 1)))
-    return [(now + rng.randrange(3 * MINUTE), one) for one in published]
 
 
 @pytest.mark.parametrize("seed", range(tries(30)))

@@ -11,24 +11,23 @@ from garant.events.codec import encode
 from garant.events.count_batches import batch_counts
 from garant.time import DAY, HOUR, MINUTE
 from tests.kit.effort import tries
-from tests.services.sla.kit.other_terms import promise, run_november, tiers, uptime
+from tests.services.sla.kit.held_batches import (
+    COUNTS,
+    FIRST,
+    SECOND,
+    THIRD,
+    closed_november,
+    counted,
+    random_import,
+    restarted,
+    wait,
+)
+from tests.services.sla.kit.random_histories import decoded_event, last_months, lines_of
 from tests.services.sla.kit.story import Story, corrected, credits, in_batch, instant, months, reasons
-from tests.services.sla.projections.engine.test_held_corrections import random_import, restarted, wait
-from tests.services.sla.projections.engine.test_sla_properties import decoded_event, last_months, lines_of
-from tests.services.sla.projections.measures.test_failed_requests import counted
 from tests.system.oracle.compare import difference
 from tests.system.oracle.random_v3_histories import v3_history
 
-FIRST, SECOND, THIRD = COUNTS = [
-    counted(f"2026-11-{day} 00:00", 600, 10, 5, target) for day, target in ((10, "a"), (11, "b"), (12, "a"))
-]
-"""Each is five hours of downtime."""
 BATCH = batch_counts(COUNTS)
-
-
-def closed_november():
-    terms = promise(uptime(measure="requests", credit=tiers(("99.9", "10"), ("99", "25"))))
-    return run_november(terms, targets=("a", "b"))
 
 
 def down_hours(emitted):

@@ -2,21 +2,27 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from random import Random
 from typing import Any
 
-import msgspec
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from msgspec.structs import replace
 
 from garant import events
-from garant.events import POSITION_PENDING, CreditGranted, EmittedEvent, MonthClosed, Source
-from garant.events.codec import Undecodable, decode_event, encode_state, state_decoder
-from garant.time import DAY, format_instant, parse_instant
+from garant.events import POSITION_PENDING, EmittedEvent, Source
+from garant.events.codec import encode_state, state_decoder
+from garant.time import DAY, format_instant
 from services.sla.runtime.sla_snapshots import Snapshot
 from tests.kit.effort import tries
+from tests.services.sla.kit.random_histories import (
+    Line,
+    decoded_event,
+    last_months,
+    last_totals,
+    lines_of,
+    record_all,
+)
 from tests.services.sla.kit.story import Story
 from tests.system.oracle.random_corrected_histories import corrected_history
 from tests.system.oracle.random_histories import history
@@ -24,39 +30,13 @@ from tests.system.oracle.random_plan_histories import plan_history, plan_support
 from tests.system.oracle.random_support_histories import support_history
 from tests.system.oracle.random_v4_histories import v4_history
 
-Line = tuple[int, events.Event | bytes]
 FEW = settings(max_examples=tries(25), deadline=None)
-
-
-def lines_of(history: list[dict[str, Any]]) -> list[Line]:
-    return [(int(parse_instant(line["recorded_at"])), msgspec.json.encode(line["event"])) for line in history]
 
 
 SEEDS = st.integers(0, 2_000)
 RANDOM_HISTORIES = history, support_history, plan_history, plan_support_history, v4_history, corrected_history
 any_history = st.one_of(*map(SEEDS.map, RANDOM_HISTORIES)).map(lines_of)
 """The histories that tests/system/oracle compares."""
-
-
-def record_all(lines: Sequence[Line], story: Story | None = None, *, sourced: bool = False) -> Story:
-    story = story or Story()
-    for number, (at, event) in enumerate(lines):
-        story.at(at).record(event, source=Source("events", 0, number) if sourced else None)
-    return story
-
-
-def last_totals(emitted: list[EmittedEvent]) -> dict[str, int]:
-    return {one.credit: int(one.total) for one in emitted if isinstance(one, CreditGranted)}
-
-
-def last_months(emitted: list[EmittedEvent]) -> dict[tuple[str, str], MonthClosed]:
-    """The last revision of each month that has a window, without the number of the revision."""
-    months = {(one.subscription, one.month): one for one in emitted if isinstance(one, MonthClosed)}
-    return {
-        key: replace(month, revision=0, journal=POSITION_PENDING)
-        for key, month in months.items()
-        if month.window_ms
-    }
 
 
 @given(any_history, st.data())
@@ -144,14 +124,6 @@ def test_events_in_any_order_give_the_same_totals_on_any_plan_in_any_zone(
         months = {key: month for key, month in last_months(emitted).items() if key[1] < format_instant(over)}
         outcomes.append((totals, months))
     assert outcomes[0] == outcomes[1]
-
-
-def decoded_event(data: events.Event | bytes) -> events.Event | None:
-    """The event in a line; None for one that is rejected."""
-    try:
-        return decode_event(data) if isinstance(data, bytes) else data
-    except Undecodable:
-        return None
 
 
 def _without_rivals(news: list[events.Event]) -> list[events.Event]:

@@ -7,20 +7,16 @@ from datetime import date
 import pytest
 from msgspec.structs import replace
 
-from garant import events
 from garant.terms import Maintenance, MaintenanceLimit
 from garant.time import HOUR, MINUTE, parse_instant
 from services.sla.projections.engine.findings import findings_since
 from services.sla.projections.measures.availability import SubscriptionView
 from services.sla.projections.measures.spans import by_date
+from tests.services.sla.kit.held_batches import counted
 from tests.services.sla.kit.other_terms import promise, run_november, subscribed, tiers, uptime
 from tests.services.sla.kit.story import Story, announced, corrected, lasting, months, reasons, totals
 
 AT = "2026-11-10 16:00"
-
-
-def counted(at, minutes, total, failed, target="app"):
-    return events.RequestsCounted(target, *lasting(at, minutes * MINUTE), total, failed)
 
 
 def down_ms(*recorded, outages=(), targets=("app",), measure="requests", **fields):

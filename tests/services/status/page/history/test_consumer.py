@@ -4,70 +4,23 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import AsyncIterator, Callable
 from pathlib import Path
 
 import pytest
 from kafka import KafkaAdminClient
 
 from cli.local.ports import free_port
-from garant.client.status.targets import Condition
-from garant.events import Event, State, TargetStateChanged
 from garant.events.codec import encode
-from garant.time import DAY, HOUR, MINUTE, Instant
+from garant.time import DAY, HOUR, MINUTE
 from services.status.history import consumer as status_consumer
-from services.status.history.consumer import EventConsumer
-from services.status.history.projection import PageProjection
-from services.status.history.snapshot import open_projection
-from shared.kafka.publish import publish_events
 from shared.kafka.security import blocking_arguments
 from shared.kafka.topic_admin import ensure_topics
 from shared.settings import KafkaSettings
 from shared.topics import UPTIME_CHANGES
-from tests.conftest import StartKafka
+from tests.kit.fixture_types import StartKafka
 from tests.kit.ordered_producer import ordered_producer
 from tests.kit.waiting import until
-from tests.services.sla.kit.story import instant
-from tests.services.status.kit.projected_page import SILENT_AFTER, changes_of, page_config
-
-NOW = instant("2026-11-20 12:00")
-UP, DOWN = Condition.UP, Condition.DOWN
-
-
-class Page:
-    """A page with the component "shop", and what reads its events."""
-
-    def __init__(self, kafka: KafkaSettings, snapshot: Path, on_change: Callable[[], None]) -> None:
-        self.projection: PageProjection = open_projection(
-            page_config({"shop": ("app",)}), snapshot, NOW, SILENT_AFTER
-        )
-        self.consumer = EventConsumer(kafka, self.projection, snapshot, 0.2, lambda: NOW)
-        self.running = asyncio.create_task(self.consumer.run(on_change))
-
-    def conditions(self) -> list[Condition]:
-        """What the component changed to, the oldest first."""
-        return [condition for _, _, condition in changes_of(self.projection.site(NOW))]
-
-
-@contextlib.asynccontextmanager
-async def reading(
-    kafka: KafkaSettings, snapshot: Path, on_change: Callable[[], None] = lambda: None
-) -> AsyncIterator[Page]:
-    page = Page(kafka, snapshot, on_change)
-    try:
-        yield page
-    finally:
-        assert not page.running.done(), page.running
-        page.running.cancel()
-        await asyncio.wait({page.running})
-
-
-def changed(state: State, at: int) -> TargetStateChanged:
-    return TargetStateChanged("app", Instant(at), state, Instant(at), ())
-
-
-async def publish(kafka: KafkaSettings, *events: Event) -> None:
-    await publish_events(kafka, events, "/garant/test")
+from tests.services.status.kit.events import DOWN, NOW, UP, changed, publish, reading
 
 
 async def test_the_next_start_goes_on_from_the_snapshot(topics: KafkaSettings, tmp_path: Path) -> None:

@@ -15,10 +15,10 @@ from tests.services.audit.kit.replicas import replica_of
 from tests.services.sla.kit.story import observed, published, state, terms_with
 from tests.services.status.kit.projected_page import ProjectedPage
 from tests.services.status.kit.sites import render
-from tests.services.status.registry.unconfirmed.test_reviews import Customer
-from tests.services.status.registry.unconfirmed.test_unconfirmed_downtime import (
+from tests.services.status.kit.unconfirmed import (
     AGENT,
     KUMA,
+    Customer,
     at,
     down,
     unconfirmed,

@@ -2,60 +2,20 @@
 
 from __future__ import annotations
 
-import secrets
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
-import httpx2 as httpx
 import pytest
-from fastapi.testclient import TestClient
 from sqlalchemy import Engine
 
 from garant.time import DAY, Instant
-from services.status.api import build_api
 from services.status.incidents.store import all_incidents_since
-from services.status.subscribers.webhook_addresses import AddressRules
 from services.status.writing.text_watcher import TextWatcher, WrittenTexts
 from shared.database import read_transaction, write_transaction
 from shared.requests.status.page import NewIncident
-from tests.kit.databases import SetClock
 from tests.services.status.kit.basics import ON_BOTH
-from tests.services.status.kit.projected_page import page_config
-
-TOKEN = secrets.token_urlsafe()
-OPENING = {
-    "title": {"fr": "Connexions lentes", "en": "Slow logins"},
-    "text": {"fr": "Nous cherchons."},
-    "impact": "minor",
-    "components": ["app"],
-}
-
-
-class StaffApi:
-    """The HTTP API for staff."""
-
-    def __init__(self, engine: Engine) -> None:
-        self.clock = SetClock("2026-11-24T12:00:00.000Z")
-        config = page_config({"app": ["a"], "mail": ["m"]})
-        config = config.model_copy(update={"url": "https://status.example"})
-        self.client = TestClient(
-            build_api(engine, TOKEN, self.clock, lambda: config, AddressRules(), list, list)
-        )
-
-    def ask(self, method: str, path: str, body: Any = None, key: str | None = None) -> httpx.Response:
-        headers = {"Authorization": f"Bearer {TOKEN}"} | ({"Idempotency-Key": key} if key else {})
-        answer: httpx.Response = self.client.request(method, path, json=body, headers=headers)
-        return answer
-
-    def opened(self, **changes: Any) -> dict[str, Any]:
-        answer = self.ask("POST", "/incidents", OPENING | changes)
-        assert answer.status_code == 201, answer.text
-        return dict(answer.json())
-
-    def resolve(self, incident: str, text: str, **more: Any) -> httpx.Response:
-        body = {"text": {"en": text}, "status": "resolved", **more}
-        return self.ask("POST", f"/incidents/{incident}/updates", body)
+from tests.services.status.kit.incidents import OPENING, StaffApi
 
 
 @pytest.fixture

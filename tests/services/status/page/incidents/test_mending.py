@@ -17,8 +17,8 @@ from shared.database import read_transaction
 from shared.database.schema import apply_migrations, migrate
 from tests.kit.databases import _open_engine, empty_url
 from tests.services.status.kit.basics import NOW, ON_BOTH, rows
+from tests.services.status.kit.incidents import OPENING, StaffApi
 from tests.services.status.kit.sites import same
-from tests.services.status.page.incidents.test_incidents import OPENING, StaffApi
 
 LATER = "2026-11-24T12:01:00.000Z"
 DIGESTS_OF_RELEASE = {

@@ -23,8 +23,7 @@ from shared.requests.status.page import MaintenancePlan, NewUpdate, Post
 from tests.kit.waiting import until
 from tests.services.audit.kit.replicas import replica_of
 from tests.services.status.kit.basics import NOW, component, queued_calls, rows, site, subscribe
-from tests.services.status.kit.projected_page import ProjectedPage, page_config
-from tests.services.status.page.subscribers.test_customer_posts import (
+from tests.services.status.kit.customer_posts import (
     ANNA,
     BEAT,
     CARLA,
@@ -32,7 +31,8 @@ from tests.services.status.page.subscribers.test_customer_posts import (
     NAMES,
     READER,
 )
-from tests.services.status.page.subscribers.test_customer_posts import vendor as vendor
+from tests.services.status.kit.customer_posts import vendor as vendor
+from tests.services.status.kit.projected_page import ProjectedPage, page_config
 
 WITHOUT_WEB = page_config({"api": ["api-1"]})
 

@@ -19,16 +19,9 @@ from services.status.writing.text_watcher import _read
 from shared.database import write_transaction
 from shared.web.markdown import render_markdown
 from tests.services.status.kit import basics, sites
+from tests.services.status.kit.incidents import StaffApi
+from tests.services.status.kit.pages import search
 from tests.services.status.kit.sites import NOW, PAST_INCIDENT, render, same
-from tests.services.status.page.incidents.test_incidents import StaffApi
-
-
-def search(folder: Path, text: str) -> list[str]:
-    """The files whose name or content has the text."""
-    files = (path for path in folder.rglob("*") if path.is_file())
-    return [
-        str(path.relative_to(folder)) for path in files if text.encode() in bytes(path) + path.read_bytes()
-    ]
 
 
 def showing(*incidents: Incident) -> Site:

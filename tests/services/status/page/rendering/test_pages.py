@@ -14,16 +14,10 @@ from msgspec.structs import replace
 from garant.client.status.targets import Condition
 from services.status.pages.plain_text import clean, displayable, one_line
 from services.status.pages.renderer import PageRenderer, asset, asset_name
-from services.status.site.model import ConditionChange, Figure, Site
+from services.status.site.model import ConditionChange, Figure
 from tests.services.status.kit import sites
+from tests.services.status.kit.pages import text_of
 from tests.services.status.kit.sites import DAY, HOUR, MINUTE, NOW, render
-
-
-def text_of(site: Site, path: str = "en") -> str:
-    """A page as plain text."""
-    html = render(site, f"{path}/index.html")
-    html = re.sub(r"<title>.*?</title>|<svg.*?</svg>|<style.*?</style>", " ", html, flags=re.DOTALL)
-    return re.sub(r"\s+", " ", unescape(re.sub(r"<[^>]+>", " ", html)).replace("\xa0", " "))
 
 
 @pytest.mark.parametrize(

@@ -15,9 +15,9 @@ from services.status.pages.timeline import describe_outages, list_entries
 from services.status.site.model import Incident, OutageChoice, Site, Update
 from shared.locales.locale import format_for_country
 from tests.services.sla.kit.story import instant, state
+from tests.services.status.kit.pages import text_of
 from tests.services.status.kit.projected_page import ProjectedPage
 from tests.services.status.kit.sites import DAY, HOUR, MINUTE, render, same
-from tests.services.status.page.rendering.test_pages import text_of
 
 NAMES = ("shop", "api", "mail", "files")
 

@@ -23,7 +23,7 @@ from services.status.site.origin import PageFeed
 from services.status.subscribers.subscriptions import LIMITS
 from shared.settings import KafkaSettings
 from tests.kit.waiting import eventually
-from tests.services.status.test_service import GARANT, TOKEN, URL, StatusPage, report
+from tests.services.status.kit.service import GARANT, TOKEN, URL, StatusPage, report
 
 
 def client(port: int) -> httpx.Client:

@@ -35,8 +35,8 @@ from tests.services.audit.kit.replicas import replica_of
 from tests.services.portal.kit.portal_services import CLAIMABLE, publish_story, write_story
 from tests.services.sla.kit.story import corrected, started
 from tests.services.status.kit.basics import ON_BOTH, clock, rows
-from tests.services.status.registry.targets.test_targets import ask
-from tests.services.status.test_service import TOKEN, start  # noqa: F401
+from tests.services.status.kit.service import TOKEN, start  # noqa: F401
+from tests.services.status.kit.targets import ask
 
 
 def published(engine):

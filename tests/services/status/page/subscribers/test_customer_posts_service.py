@@ -12,11 +12,11 @@ from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails
 from shared.database import wall_clock
 from tests.kit.waiting import eventually
-from tests.services.audit.replay.test_follow_journal import write_journal
+from tests.services.audit.kit.example_journal import write_journal
 from tests.services.sla.kit.story import Story, started
 from tests.services.status.kit.basics import rows
-from tests.services.status.registry.maintenance.test_maintenance import plan
-from tests.services.status.test_service import URL, StatusPage, report
+from tests.services.status.kit.incidents import plan
+from tests.services.status.kit.service import URL, StatusPage, report
 from tests.services.support.kit.basics import TOKEN, api_client, serve_api, support_database
 
 

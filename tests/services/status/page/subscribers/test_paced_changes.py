@@ -7,16 +7,11 @@ from unittest.mock import patch
 
 import pytest
 from msgspec.structs import replace
-from sqlalchemy import Engine
 
-from garant.client.status.targets import Condition
 from garant.time import DAY, HOUR, MINUTE, SECOND, format_instant
 from services.status.site.model import ComponentOutage
 from services.status.subscribers import dispatch
-from services.status.subscribers.dispatch import Dispatcher
-from services.status.subscribers.webhook_options import WebhookOptions
-from services.status.subscribers.webhooks import add_webhook
-from services.status.tables import alert_checkpoints, notifications, webhook_calls
+from services.status.tables import alert_checkpoints
 from shared.database import write_transaction
 from tests.kit.waiting import until
 from tests.services.status.kit.basics import (
@@ -25,58 +20,13 @@ from tests.services.status.kit.basics import (
     NOW,
     ON_BOTH,
     change,
-    clock,
-    component,
     incident,
-    queued_calls,
     queued_emails,
     site,
     subscribe,
     update,
 )
-
-DOWN, UP = Condition.DOWN, Condition.UP
-
-
-class Page:
-    """A page with a subscriber, a chat and a JSON webhook. Nothing is posted."""
-
-    def __init__(self, engine: Engine, *ids: str, restarts: bool = False) -> None:
-        self.engine, self.clock, self.restarts = engine, clock(), restarts
-        self.components, self.changes = [component(id) for id in ids], []
-        self.dispatcher = Dispatcher(engine, self.clock)
-        self.emails, self.chat, self.json = [], [], []
-        self.wait(0)
-        subscribe(engine, ANNA, None, NOW - HOUR)
-        with write_transaction(engine) as connection:
-            for options in (WebhookOptions(), WebhookOptions(format="slack")):
-                add_webhook(connection, "https://a.example/", None, None, clock(NOW - HOUR), options)
-
-    def turn(self, condition: Condition, *ids: str, delivers: bool = True) -> None:
-        self.changes += [change(condition, self.clock.now, id) for id in ids]
-        self.wait(10 * SECOND, delivers=delivers)
-
-    def wait(self, ms: int, *, delivers: bool = True) -> None:
-        self.clock.now += ms
-        if self.restarts:
-            self.dispatcher = Dispatcher(self.engine, self.clock)
-        self.dispatcher.dispatch(
-            replace(site(*self.components, changes=self.changes), written_at=self.clock.now)
-        )
-        if delivers:
-            self.emails += [about for who, about in queued_emails(self.engine) if who == ANNA]
-            self.chat += [one["text"].split("\n")[0] for one in queued_calls(self.engine) if "text" in one]
-            self.json += [one for one in queued_calls(self.engine) if "data" in one]
-            with write_transaction(self.engine) as connection:
-                connection.execute(notifications.delete())
-                connection.execute(webhook_calls.delete())
-
-    def flap(self, id: str, times: int) -> None:
-        for condition in (DOWN, UP) * times:
-            self.turn(condition, id)
-
-    def conditions(self) -> list[str]:
-        return [one["condition"] for one in self.emails]
+from tests.services.status.kit.subscribers import DOWN, UP, Page
 
 
 @pytest.mark.parametrize("restarts", [False, True])

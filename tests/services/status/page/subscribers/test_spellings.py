@@ -14,7 +14,7 @@ from shared.database import migrate, open_engine, write_transaction
 from shared.database.schema import apply_migrations
 from tests.kit.databases import empty_url
 from tests.services.status.kit.basics import ANNA, BEAT, NOW, ON_BOTH, rows
-from tests.services.status.page.subscribers.test_subscriptions import Public, confirmed
+from tests.services.status.kit.subscribers import Public, confirmed
 
 CAPITAL = "Anna@demo.example"
 

@@ -8,7 +8,7 @@ from openpyxl import Workbook
 from services.status.subscribers.subscriber_file import read_subscribers
 from shared.user_input.errors import TableUnreadable
 from shared.user_input.sheets.column_choices import ColumnsUndecided
-from tests.services.status.page.subscribers.test_subscriber_list import COMPONENTS
+from tests.services.status.kit.subscribers import COMPONENTS
 
 EVA, BOB = "eva@muster.example", "bob@beispiel.example"
 

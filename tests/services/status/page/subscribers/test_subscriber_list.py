@@ -12,7 +12,7 @@ from sqlalchemy import Engine
 from garant.client import STATUS
 from services.status.api import build_api
 from services.status.settings import DATABASE
-from services.status.site.config import ComponentConfig, load
+from services.status.site.config import load
 from services.status.subscribers.dispatch import Dispatcher
 from services.status.subscribers.subscriber_file import read_subscribers
 from services.status.subscribers.subscriptions import import_subscribers, unsubscribe
@@ -33,11 +33,8 @@ from tests.services.status.kit.basics import (
     subscribe,
     update,
 )
+from tests.services.status.kit.subscribers import COMPONENTS
 
-COMPONENTS = [
-    ComponentConfig.model_validate({"id": id, "name": {"en": name}, "targets": [id]})
-    for id, name in (("api", "API, public"), ("web", "Website"), ("eu", "Database"), ("us", "Database"))
-]
 STATUSPAGE = """\
 id,mode,email,phone_number,endpoint,workspace_name,state,quarantined_at,components,created_at
 1,email,all@example.ch,,,,active,,,2021-03-04T05:06:07Z

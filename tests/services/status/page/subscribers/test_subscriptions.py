@@ -7,58 +7,18 @@ import asyncio
 import re
 from concurrent.futures import ThreadPoolExecutor
 from html.parser import HTMLParser
-from typing import Any
 
-import httpx2 as httpx
 import pytest
 from sqlalchemy import Engine, select
 
 from garant.choices import LANGUAGES
 from garant.time import DAY, HOUR, Instant
-from services.status.site.model import Site
-from services.status.subscribers.forms import RequestCounter, build_forms
+from services.status.subscribers.forms import RequestCounter
 from services.status.subscribers.subscriptions import Limits, delete_unconfirmed
-from services.status.tables import notifications, subscribers, subscription_requests
+from services.status.tables import notifications, subscription_requests
 from shared.database import read_transaction, write_transaction
-from tests.services.status.kit.basics import ANNA, NO_LIMITS, NOW, ON_BOTH, clock, component, rows, site
-
-PAGE = site(component("api"), component("web"))
-FORM = {"email": ANNA, "website": ""}
-
-
-class Public:
-    """The forms, as a browser or an email program uses them."""
-
-    def __init__(self, engine: Engine, page: Site | None = PAGE, allowance: Limits = NO_LIMITS) -> None:
-        self.engine, self.clock = engine, clock()
-        self.app = build_forms(engine, lambda: page, self.clock, allowance)
-
-    async def ask(
-        self, method: str, path: str, form: Any = None, source: str = "192.0.2.1", **more: Any
-    ) -> httpx.Response:
-        transport = httpx.ASGITransport(self.app, client=(source, 1))
-        async with httpx.AsyncClient(transport=transport, base_url="https://status.acme.example") as client:
-            return await client.request(method, path, data=form, **more)
-
-    async def subscribe(self, address: str = ANNA, language: str = "fr", **form: Any) -> httpx.Response:
-        return await self.ask("POST", f"/{language}/subscribe/", {**FORM, "email": address, **form})
-
-    def links(self) -> list[str]:
-        """The confirming links in the queued notifications, as paths."""
-        queued = sorted(rows(self.engine, notifications), key=lambda row: row.due_at)
-        urls = [row.body["about"]["confirm_url"] for row in queued if row.purpose == "confirm"]
-        return [url.removeprefix("https://status.acme.example") for url in urls]
-
-    def subscribers(self) -> list[Any]:
-        return rows(self.engine, subscribers)
-
-
-async def confirmed(public: Public, address: str = ANNA, **form: Any) -> str:
-    """Subscribes and confirms; the path that ends it."""
-    await public.subscribe(address, **form)
-    assert (await public.ask("POST", public.links()[-1])).status_code == 200
-    (subscriber,) = [one for one in public.subscribers() if one.address == address]
-    return f"/{subscriber.language}/unsubscribe/{subscriber.unsubscribe_token}"
+from tests.services.status.kit.basics import ANNA, NOW, ON_BOTH, rows, site
+from tests.services.status.kit.subscribers import FORM, Public, confirmed
 
 
 async def test_only_the_button_behind_the_emailed_link_confirms(engine: Engine) -> None:

@@ -23,7 +23,7 @@ from shared.database import read_transaction, write_transaction
 from shared.requests.status.page import NewUpdate
 from tests.kit.waiting import until
 from tests.services.status.kit.basics import NOW, ON_BOTH, clock, rows, site, subscribe
-from tests.services.status.page.subscribers.test_customer_posts import (
+from tests.services.status.kit.customer_posts import (
     ANNA,
     BEAT,
     CARLA,
@@ -32,7 +32,7 @@ from tests.services.status.page.subscribers.test_customer_posts import (
     URL,
     text_of,
 )
-from tests.services.status.page.subscribers.test_customer_posts import vendor as vendor
+from tests.services.status.kit.customer_posts import vendor as vendor
 
 
 async def send(vendor):

@@ -52,7 +52,7 @@ def minute(number: float) -> Any:
     return START + int(number * MINUTE)
 
 
-class Installation:
+class LocatedTarget:
     """The target `shop` with these `locations`. Those that are named after a kind were added at START."""
 
     def __init__(self, *locations: str, **options: Any) -> None:
@@ -112,7 +112,7 @@ class Installation:
 def test_a_correction_is_suggested_where_the_history_says_otherwise(
     measured: list[Any], reported: list[Any], suggested: list[str]
 ) -> None:
-    site = Installation("quiet")
+    site = LocatedTarget("quiet")
     site.measure((0, "up"), *measured)
     site.report(*reported)
     assert site.suggested() == suggested
@@ -120,21 +120,21 @@ def test_a_correction_is_suggested_where_the_history_says_otherwise(
 
 
 def test_nothing_is_suggested_for_time_that_staff_have_decided_on() -> None:
-    site = Installation("quiet")
+    site = LocatedTarget("quiet")
     site.measure((0, "up"))
     site.report((10, "down", 30))
     apply_event(
         site.history, DowntimeCorrected("shop", minute(10), minute(20), "up", "false alarm", "a", NOW)
     )
     assert site.suggested() == []
-    cleared = Installation("quiet", cleared={"Shop": minute(20)})
+    cleared = LocatedTarget("quiet", cleared={"Shop": minute(20)})
     cleared.measure((0, "up"), (10, "down"))
     cleared.report((10, "down", 10), (60, "down", 60))
     assert cleared.suggested() == []
 
 
 def test_the_late_end_of_one_alert_suggests_nothing_while_another_lasts() -> None:
-    site = Installation("quiet")
+    site = LocatedTarget("quiet")
     site.measure((0, "up"), (10, "down"))
     site.report((10, "down", 10), (20, "up", 50))
     site.report((15, "down", 15), alert="b")
@@ -144,7 +144,7 @@ def test_the_late_end_of_one_alert_suggests_nothing_while_another_lasts() -> Non
 
 
 def test_a_change_forgets_what_concerns_no_known_report() -> None:
-    site = Installation("quiet", cleared={"Shop": START, "Gone": START}, dismissed=("old",))
+    site = LocatedTarget("quiet", cleared={"Shop": START, "Gone": START}, dismissed=("old",))
     site.report((10, "down", 10))
     before = site.state.locations["quiet"]
     after = apply_change(before, LocationChange(), ["shop"], site.heard, NOW)
@@ -157,7 +157,7 @@ def test_a_change_forgets_what_concerns_no_known_report() -> None:
     ("name", "called", "silent_from"), [("agent", 0, 16), ("agent", 1, 6), ("lively", 1, 12)]
 )
 def test_a_silent_location_is_urgent_unless_another_reports(name: str, called: int, silent_from: int) -> None:
-    site = Installation(name, "local", dismissed=("shop",))
+    site = LocatedTarget(name, "local", dismissed=("shop",))
     if called:
         site.heard.apply(LocationHeard(name, START))
     assert site.conditions(minute(silent_from - 1)) == set()
@@ -167,28 +167,28 @@ def test_a_silent_location_is_urgent_unless_another_reports(name: str, called: i
 
 
 def test_a_monitor_without_a_sign_of_life_is_never_silent_and_stands_in_for_no_agent() -> None:
-    site = Installation("quiet", "agent", dismissed=("shop",))
+    site = LocatedTarget("quiet", "agent", dismissed=("shop",))
     site.heard.apply(LocationHeard("quiet", START))
     found = find_in_locations(site.state, site.views, site.results, NOW)
     assert [(name, case.subject) for name, case in found] == [("last_location_not_calling", "agent")]
 
 
 def test_a_refused_call_and_an_outage_without_a_target_need_a_person() -> None:
-    site = Installation("quiet")
+    site = LocatedTarget("quiet")
     site.report((10, "down", 10), name="Mail")
     site.heard.apply(LocationHeard("quiet", minute(10), problem="it is no JSON", problem_at=minute(11)))
     assert site.conditions() == {"outage_without_target", "location_call_wrong", "targets_untested"}
 
 
 def test_a_good_report_does_not_hide_a_refused_one_before_staff_have_heard_of_it() -> None:
-    site = Installation("quiet")
+    site = LocatedTarget("quiet")
     site.heard.apply(LocationHeard("quiet", minute(11), minute(11), "it is no JSON", minute(10)))
     shown = [site.views.describe(site.state.locations["quiet"], minute(n)).problem for n in (12, 26)]
     assert shown == ["it is no JSON", None]
 
 
 def test_a_call_from_when_the_clock_was_ahead_is_no_sign_of_life() -> None:
-    site = Installation("lively")
+    site = LocatedTarget("lively")
     site.heard.apply(LocationHeard("lively", minute(600)))
     assert site.views.describe(site.state.locations["lively"], minute(10)).state == "silent"
     site.heard.apply(LocationHeard("lively", minute(10)))
@@ -196,7 +196,7 @@ def test_a_call_from_when_the_clock_was_ahead_is_no_sign_of_life() -> None:
 
 
 def test_an_agents_own_conditions_are_passed_on_but_no_text_of_its_own() -> None:
-    site = Installation("agent")
+    site = LocatedTarget("agent")
     sent = (
         AgentCondition("target_certificate_expiring", "shop", 1e300, 2),
         AgentCondition("results_lost", value=7),
@@ -214,7 +214,7 @@ def test_an_agents_own_conditions_are_passed_on_but_no_text_of_its_own() -> None
 
 
 def test_nothing_is_claimed_of_locations_while_their_topic_cannot_be_read() -> None:
-    site = Installation("agent")
+    site = LocatedTarget("agent")
     site.heard.is_read = False
     assert site.views.describe(site.state.locations["agent"], START).state == "silent"
     assert site.conditions() == {"locations_unreadable"}
@@ -227,13 +227,13 @@ def test_nothing_is_claimed_of_locations_while_their_topic_cannot_be_read() -> N
 def test_only_agents_count_for_missing_probe_results(
     locations: list[str], is_missed: bool, votes: Any
 ) -> None:
-    site = Installation(*locations)
+    site = LocatedTarget(*locations)
     site.results.locations = votes
     assert ("no_probe_results" in dict(find_in_events(site.state, site.results, NOW))) == is_missed
 
 
 def test_a_silent_location_is_reported_by_one_service_only() -> None:
-    site = Installation("agent")
+    site = LocatedTarget("agent")
     ((name, case),) = find_in_locations(site.state, site.views, site.results, NOW)
     by_sla = [("location_silent", case.model_copy(update={"subject": one})) for one in ("agent", "local")]
     kinds = {**read_declarations("services.status"), **read_declarations("services.sla")}
@@ -245,7 +245,7 @@ def test_a_silent_location_is_reported_by_one_service_only() -> None:
 
 
 def test_suggestions_go_through_a_flapping_targets_history_once() -> None:
-    site = Installation("quiet")
+    site = LocatedTarget("quiet")
     changes = [(5 * number, "down" if number % 2 else "up") for number in range(1, 49)]
     site.measure((0, "up"), *changes)
     site.report(*((at, state, at + 2) for at, state in changes))
@@ -258,7 +258,7 @@ def test_suggestions_go_through_a_flapping_targets_history_once() -> None:
 
 
 def test_gatus_cannot_be_expected_to_repeat_more_often_than_it_allows() -> None:
-    gatus, heard = LocationConfigured("main", "digest", START, "a", "gatus"), Installation().heard
+    gatus, heard = LocationConfigured("main", "digest", START, "a", "gatus"), LocatedTarget().heard
 
     def expect(minutes: int) -> int | None:
         return apply_change(
@@ -271,7 +271,7 @@ def test_gatus_cannot_be_expected_to_repeat_more_often_than_it_allows() -> None:
 
 
 def test_a_target_is_untested_at_each_monitor_until_its_first_alert_from_there() -> None:
-    site = Installation("quiet", "quiet2", "agent")
+    site = LocatedTarget("quiet", "quiet2", "agent")
     assert "targets_untested" not in site.conditions()  # no monitor has called yet
     site.heard.apply(LocationHeard("quiet", START, reported_at=START))  # as after an ignored notification
     site.report((5, "down", 5), alert="b", name="garant-test-mail")
@@ -286,7 +286,7 @@ def test_a_target_is_untested_at_each_monitor_until_its_first_alert_from_there()
 
 @pytest.mark.parametrize("name", ["garant-test-shop", "Garant-Test-SHOP", "garant-test-Web store"])
 def test_a_test_alert_is_no_outage_of_its_target_and_leaves_nothing_to_do(name: str) -> None:
-    site = Installation("quiet", names={"Web store": "shop"})
+    site = LocatedTarget("quiet", names={"Web store": "shop"})
     site.measure((0, "up"))
     site.report((10, "down", 10), name=name)
     assert (site.untested(), site.conditions()) == ([], set())
@@ -297,7 +297,7 @@ def test_a_test_alert_is_no_outage_of_its_target_and_leaves_nothing_to_do(name: 
 
 @pytest.mark.parametrize("name", ["Shop", "garant-test-shop"])
 def test_the_latest_alert_of_a_target_is_never_forgotten(name: str) -> None:
-    site = Installation("quiet")
+    site = LocatedTarget("quiet")
     site.report((1, "down", 1), alert="firing", name="Mail")
     site.report((3, "up", 3), alert="latest", name=name)
     site.report((2, "up", 2), alert="earlier", name=name)
@@ -309,7 +309,7 @@ def test_the_latest_alert_of_a_target_is_never_forgotten(name: str) -> None:
 
 
 def test_a_dismissal_lasts_while_its_target_is_assigned() -> None:
-    site, others = Installation("quiet"), [f"other-{number}" for number in range(2_000)]
+    site, others = LocatedTarget("quiet"), [f"other-{number}" for number in range(2_000)]
     added = site.state.locations
     for body in ({"dismiss": ["shop"]}, {"dismiss": others}, {"trusted": True}):
         change = LocationChange.model_validate(body)
@@ -319,7 +319,7 @@ def test_a_dismissal_lasts_while_its_target_is_assigned() -> None:
 
 
 def test_a_test_alert_whose_name_matches_no_target_stays_in_view() -> None:
-    site = Installation("quiet")
+    site = LocatedTarget("quiet")
     site.report((10, "down", 10), (30, "up", 30), name="garant-test-Store")
     [shown] = site.views.describe_fully(site.state.locations["quiet"], NOW).names
     assert (shown.name, shown.is_passed_test, site.untested()) == ("garant-test-Store", False, ["shop"])

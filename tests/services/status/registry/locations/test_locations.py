@@ -32,8 +32,8 @@ from shared.settings import KafkaSettings
 from shared.topics import PROBE_TARGETS
 from tests.cli.kit.commands import garant, refusal
 from tests.kit.waiting import eventually
-from tests.services.status.registry.targets.test_targets import ask, publish
-from tests.services.status.test_service import TOKEN, StatusPage
+from tests.services.status.kit.service import TOKEN, StatusPage
+from tests.services.status.kit.targets import ask, publish
 
 RECEIVER = "https://status.example.ch/receiver"
 SHOP = {"name": "Shop", "host": "shop.example.ch", "checks": [{"check": "icmp"}], "locations": ["zurich"]}

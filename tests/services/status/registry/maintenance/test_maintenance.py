@@ -23,8 +23,9 @@ from shared.settings import KafkaSettings
 from shared.topics import TERMS_EVENTS, UPTIME_CHANGES, Topic
 from tests.cli.kit.commands import garant, refusal
 from tests.kit.waiting import eventually
-from tests.services.status.registry.targets.test_targets import ask, publish
-from tests.services.status.test_service import TOKEN, StatusPage
+from tests.services.status.kit.incidents import plan
+from tests.services.status.kit.service import TOKEN, StatusPage
+from tests.services.status.kit.targets import ask, publish
 
 
 @pytest.fixture
@@ -38,16 +39,6 @@ def page(topics: KafkaSettings, tmp_path: Path) -> Iterator[StatusPage]:
 
 def on_topic(kafka: KafkaSettings, topic: Topic) -> list[Any]:
     return [decode_event(record.value or b"") for record in read_topic(kafka, topic)]
-
-
-def plan(now: int, begins_in: int = DAY, **changes: Any) -> dict[str, Any]:
-    return {
-        "title": {"en": "Database upgrade", "de": "Neue Datenbank"},
-        "text": {"en": "We replace the disks.\n\nLogins may fail for a minute."},
-        "starts_at": format_instant(now + begins_in),
-        "ends_at": format_instant(now + begins_in + 2 * HOUR),
-        **changes,
-    }
 
 
 def test_maintenance_is_planned_moved_and_cancelled(page: StatusPage, topics: KafkaSettings) -> None:

@@ -21,6 +21,7 @@ from services.sla.audit.outage_import.run import correction_event
 from services.sla.projections.measures.subscriptions import all_targets
 from services.status.pages.feeds import _subjects
 from services.status.subscribers.announcements import find_announcements
+from tests.services.sla.kit.held_batches import restarted, wait
 from tests.services.sla.kit.story import (
     Story,
     cancelled,
@@ -35,7 +36,6 @@ from tests.services.sla.kit.story import (
     terms_with,
     totals,
 )
-from tests.services.sla.projections.engine.test_held_corrections import restarted, wait
 from tests.services.status.kit.projected_page import ProjectedPage
 
 START, END, NOW = (int(instant(f"2026-{day} 00:00")) for day in ("10-01", "12-01", "12-10"))

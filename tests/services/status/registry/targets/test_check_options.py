@@ -1,11 +1,9 @@
 """The API, the command and the console can set what the agents' file can, and lose none of it."""
 
-import html
 import re
 from types import SimpleNamespace
 
 import pytest
-import trustme
 from fastapi import FastAPI
 
 from cli.commands import target as commands
@@ -32,24 +30,10 @@ from shared.targets.check_options import COMMON_OPTIONS
 from tests.cli.kit.commands import garant, refusal, serve_api
 from tests.services.console.kit.console import new_console, sign_in
 from tests.services.status.kit.basics import clock
-from tests.services.status.registry.targets.test_targets import SHOP, ask, on_topic, page
-from tests.services.status.test_service import TOKEN
+from tests.services.status.kit.service import TOKEN
+from tests.services.status.kit.targets import LONG, OPTIONS, PEM, SHOP, ask, fields_of, on_topic, page
 
 __all__ = ["page"]
-PEM = trustme.CA().cert_pem.bytes().decode()
-LONG = "/" + "%D0%B6" * 40
-OPTIONS = {
-    "host": "xn--mller-kva.example",
-    "status": "200,401",
-    "contains": ["Grüezi <b>", "ok"],
-    "not_contains": ["oops"],
-    "follow_redirects": False,
-    "headers": [{"name": "Accept-Language", "value": "de, en;q=0.5"}],
-    "ca_pem": PEM,
-    "certificate_days": 0,
-    "timeout_s": 2.5,
-    "query": "up",
-}
 AS_IN_A_FILE = Target.model_validate(
     {
         **{"target": "shop", "name": "Shop", "host": "_a.example.", "locations": ["zurich"], "query": "ours"},
@@ -171,16 +155,6 @@ def test_every_reason_has_words_and_advice(language):
     assert warned.text == f"{describe('up').text}, {locale.text('reason_old_tls')}"
     assert describe("unknown", error="bot challenge: aws").advice.endswith(locale.text("counts_unknown"))
     assert describe("down", error="of a later agent").text == "of a later agent"
-
-
-def fields_of(text):
-    """What a browser sends of the target's form."""
-    form = re.search(r'<form[^>]* id="target".*?</form>', text, re.DOTALL)[0]
-    fields = dict(re.findall(r'<input[^>]* name="([^"]+)"[^>]* value="([^"]*)"', form))
-    fields |= dict.fromkeys(re.findall(r'name="([^"]+)" checked', form), "on")
-    fields |= re.findall(r'<textarea[^>]* name="([^"]+)"[^>]*>([^<]*)', form)
-    fields |= re.findall(r'<select[^>]* name="([^"]+)".*?value="([^"]*)" selected', form, re.DOTALL)
-    return {name: html.unescape(value).replace("\n", "\r\n") for name, value in fields.items()}
 
 
 def test_the_console_sets_every_option_and_an_edit_loses_none(probed, tmp_path):

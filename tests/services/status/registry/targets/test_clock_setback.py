@@ -8,8 +8,8 @@ from services.status.pages.overall_state import overall_state
 from services.status.targets.latest_results import LatestResults, find_ahead
 from services.status.targets.target_view import TargetViews
 from shared.settings import KafkaSettings
+from tests.services.status.kit.gauges import NOON, changed
 from tests.services.status.kit.projected_page import SILENT_AFTER, ProjectedPage
-from tests.services.status.test_gauges import NOON, changed
 
 
 def test_a_target_is_ahead_from_more_than_ten_minutes_until_the_clock_has_reached_its_slot() -> None:

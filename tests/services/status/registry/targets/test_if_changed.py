@@ -12,9 +12,8 @@ from garant.time import Instant
 from shared.clock import wall_clock
 from tests.cli.kit.commands import garant, refusal, run
 from tests.kit.waiting import eventually
-from tests.services.status.registry.targets.test_check_options import LONG, OPTIONS, PEM
-from tests.services.status.registry.targets.test_targets import ask, on_topic, page, publish
-from tests.services.status.test_service import TOKEN
+from tests.services.status.kit.service import TOKEN
+from tests.services.status.kit.targets import LONG, OPTIONS, PEM, ask, on_topic, page, publish
 
 __all__ = ["page"]
 WEB, PING = {"check": "https:/", "required": True, "options": OPTIONS}, {"check": "icmp", "required": False}

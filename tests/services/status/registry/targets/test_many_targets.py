@@ -16,8 +16,8 @@ from shared.settings import KafkaSettings
 from shared.web.api import new_api
 from tests.services.audit.kit.budgets import ServedBudgets, tight_november
 from tests.services.sla.kit.story import state
+from tests.services.status.kit.gauges import CHECKS, NOON, changed
 from tests.services.status.kit.projected_page import SILENT_AFTER, ProjectedPage
-from tests.services.status.test_gauges import CHECKS, NOON, changed
 
 
 def test_targets_that_are_not_simply_up_get_a_closer_look():

@@ -19,9 +19,8 @@ from tests.cli.kit.commands import garant, garant_json, refusal, run
 from tests.kit.waiting import eventually
 from tests.services.console.kit.console import new_console, sign_in
 from tests.services.status.kit.basics import clock
-from tests.services.status.registry.targets.test_check_options import fields_of
-from tests.services.status.registry.targets.test_targets import SHOP, ask, page
-from tests.services.status.test_service import TOKEN
+from tests.services.status.kit.service import TOKEN
+from tests.services.status.kit.targets import SHOP, ask, fields_of, page
 
 __all__ = ["page"]
 PAGE = "/targets/agents/reference-hosts"

@@ -4,11 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import re
-from collections.abc import Iterator
-from pathlib import Path
-from typing import Any
 
-import httpx2 as httpx
 import pytest
 from msgspec.structs import replace
 from sqlalchemy import Engine
@@ -23,7 +19,7 @@ from garant.events import (
     TargetObserved,
     TargetStateChanged,
 )
-from garant.events.codec import decode_as, decode_event, encode
+from garant.events.codec import decode_event, encode
 from garant.time import HOUR, MINUTE, Instant, format_instant
 from services.status.history.snapshot import decode_snapshot, encode_snapshot
 from services.status.tables import declared_targets
@@ -31,52 +27,16 @@ from services.status.targets.declared_targets import keep_declared_targets
 from services.status.targets.target_name import name_of_target
 from shared.database import wall_clock
 from shared.kafka.blocking_reader import read_topic
-from shared.kafka.publish import publish_events
 from shared.settings import KafkaSettings
 from shared.topics import PROBE_TARGETS, UPTIME_CHANGES
 from tests.cli.kit.commands import garant, refusal
 from tests.kit.waiting import eventually, until
 from tests.services.status.kit.basics import rows
 from tests.services.status.kit.projected_page import ProjectedPage
-from tests.services.status.test_service import TOKEN, StatusPage
+from tests.services.status.kit.service import TOKEN, StatusPage
+from tests.services.status.kit.targets import SHOP, ask, on_topic, page, publish
 
-SHOP = {
-    "name": "Webshop Müller",
-    "host": "shop.example.ch",
-    "checks": [{"check": "https:/health"}, {"check": "icmp", "required": False}],
-    "locations": ["zurich", "paris"],
-    "page_group": "group-1",
-}
-
-
-@pytest.fixture
-def page(topics: KafkaSettings, tmp_path: Path) -> Iterator[StatusPage]:
-    found = StatusPage(tmp_path / "home")
-    found.start()
-    found.wait_until_ready()
-    yield found
-    found.stop()
-
-
-def ask(
-    page: StatusPage, method: str, path: str, body: Any = None, author: str = "anna", key: str = ""
-) -> httpx.Response:
-    headers = {"Authorization": f"Bearer {TOKEN}", "Garant-Author": author}
-    headers |= {"Idempotency-Key": key} if key else {}
-    url = f"http://127.0.0.1:{page.api_port}{path}"
-    return httpx.request(method, url, json=body, headers=headers, timeout=60, trust_env=False)
-
-
-def publish(kafka: KafkaSettings, *events: Any) -> None:
-    asyncio.run(publish_events(kafka, events, "/garant/test"))
-
-
-def on_topic(kafka: KafkaSettings) -> list[TargetConfigured | None]:
-    return [
-        decode_as(TargetConfigured, one.value) if one.value else None
-        for one in read_topic(kafka, PROBE_TARGETS)
-        if not one.key.startswith(b"signing-key/")
-    ]
+__all__ = ["page"]
 
 
 @pytest.mark.smoke

@@ -10,8 +10,7 @@ from kafka import KafkaProducer
 from msgspec.structs import replace
 
 from garant.errors import Unavailable
-from garant.events import Source
-from garant.events.codec import encode, encode_entry
+from garant.events.codec import encode
 from garant.events.terms import terms_event
 from garant.terms import BUILT_IN
 from services.status.history.projection import PageProjection
@@ -28,10 +27,9 @@ from shared.topics import JOURNAL
 from tests.kit.plans import with_plans
 from tests.kit.waiting import until
 from tests.services.sla.kit.story import cancelled, changed, started
+from tests.services.status.kit.events import NOW, reading
+from tests.services.status.kit.plans import GOLD, entry, journal_of
 from tests.services.status.kit.projected_page import SILENT_AFTER, page_config
-from tests.services.status.page.history.test_consumer import NOW, reading
-
-GOLD = replace(started(), plan="gold")
 
 
 def version(effective_on, terms):
@@ -43,17 +41,6 @@ FIRST, WITHOUT_GOLD = (
     version("2027-03-01", with_plans("silver")),
 )
 TOKYO = version("2026-01-01", replace(BUILT_IN, zone="Asia/Tokyo"))
-
-
-def entry(event, offset):
-    return encode_entry(NOW, encode(event), Source("subscription.events", 0, offset))
-
-
-def journal_of(*events):
-    known = KnownSubscriptions()
-    for offset, event in enumerate(events):
-        note_subscription(known, 0, offset, entry(event, offset))
-    return known
 
 
 def is_refused(known, earlier=(FIRST,), new=WITHOUT_GOLD):

@@ -20,24 +20,8 @@ from services.status.site.model import Quarter
 from services.status.terms.public_terms import choose_targets_note
 from tests.services.sla.kit.story import Story, announced, instant, observed, started, state
 from tests.services.status.kit.projected_page import SILENT_AFTER, ProjectedPage, page_config
+from tests.services.status.kit.promises import COMPONENT, NOW, outage, page_under, promising
 from tests.services.status.kit.sites import render
-
-NOW = "2026-11-20 12:00"
-COMPONENT = "en/components/shop/index.html"
-
-
-def promising(**uptime):
-    return replace(BUILT_IN, uptime=replace(BUILT_IN_UPTIME, **uptime))
-
-
-def outage(start, minutes):
-    return state(start, "down"), state(instant(start) + minutes * MINUTE, "up")
-
-
-def page_under(terms, *events, since="2026-07-01 00:00", until=NOW):
-    page = ProjectedPage({"shop": ("app",)}, until)
-    first = terms_event("t", date(2020, 1, 1), False, terms)
-    return page.record(first, state(since, "up"), *events, observed(until))
 
 
 def test_without_a_promise_there_are_figures_but_no_target_and_no_verdict():

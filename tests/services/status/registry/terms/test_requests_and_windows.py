@@ -2,32 +2,24 @@
 
 import random
 from datetime import date
-from decimal import Decimal
 from types import SimpleNamespace
 
 import pytest
-from msgspec.structs import replace
 
 from garant.events import RequestsCounted, terms_event
 from garant.events.codec import encode
-from garant.terms import BUILT_IN, BUILT_IN_UPTIME, Maintenance, MaintenanceLimit, Tier, Tiers
+from garant.terms import BUILT_IN, Maintenance, MaintenanceLimit
 from garant.time import DAY, HOUR, MINUTE, Instant
 from services.status.history.snapshot import encode_snapshot, open_projection
 from services.status.site.model import Figure
 from services.status.targets.target_view import TargetViews
 from tests.services.sla.kit.story import Story, announced, instant, months, observed, started, state
 from tests.services.status.kit.projected_page import SILENT_AFTER, ProjectedPage, page_config
+from tests.services.status.kit.promises import COMPONENT, NOW, outage, page_under, promising
 from tests.services.status.kit.sites import render
-from tests.services.status.registry.terms.test_promise import COMPONENT, NOW, outage, page_under, promising
+from tests.services.status.kit.terms import by_requests
 
 WINDOWS = Maintenance(True, 48, limit=MaintenanceLimit(2, "week"), windows=BUILT_IN.support.week)
-
-
-def by_requests(**uptime):
-    credit = Tiers((Tier(Decimal("99.5"), percent_of_fee=Decimal(10)),))
-    return replace(
-        BUILT_IN, outage=None, uptime=replace(BUILT_IN_UPTIME, measure="requests", credit=credit, **uptime)
-    )
 
 
 def counted(start, minutes, failed, total=100):

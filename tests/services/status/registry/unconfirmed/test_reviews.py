@@ -3,27 +3,23 @@
 from decimal import Decimal
 
 import pytest
-from fastapi.testclient import TestClient
 
 from garant.client.status.account_month import AccountMonth
 from garant.terms import BUILT_IN, Termination
 from garant.time import format_instant
 from services.console.screens.credits.explanation import _is_right_under_review
 from services.status.alerts.termination_alerts import TerminationWatch
-from services.status.figures.account_api import account_routes, consequence_routes
-from services.status.unconfirmed.watch import MonitorWatch
-from shared.web.api import new_api
+from tests.services.audit.kit.explanations import explain
 from tests.services.audit.kit.replicas import replica_of
-from tests.services.audit.test_other_terms import explain
-from tests.services.sla.kit.other_terms import promise, subscribed, tiers, uptime
-from tests.services.sla.kit.story import corrected, observed, state
+from tests.services.sla.kit.other_terms import promise, tiers, uptime
+from tests.services.sla.kit.story import corrected, observed
 from tests.services.status.kit.sites import render
-from tests.services.status.registry.unconfirmed.test_unconfirmed_downtime import (
+from tests.services.status.kit.unconfirmed import (
     AGENT,
     KUMA,
+    Customer,
     at,
     down,
-    page_of,
     up,
 )
 
@@ -31,31 +27,6 @@ ONCE = (Termination(1, 1),)
 ALL = {"outage", "verdict", "right"}
 FALSE_ALARM = down(1, KUMA), up(31)
 IN_DECEMBER = 24 * 35
-
-
-class Customer:
-    """A subscription since November 2026, whose target has these changes of state."""
-
-    def __init__(self, terms, *changes, now="2027-01-01 07:00"):
-        self.story, self.page = subscribed(terms), page_of(*changes)
-        self.story.at(now).record(state("2026-11-01 00:00", "up"), *changes)
-        if changes[-1].state == "up":
-            self.story.record(observed(now))
-        self.story.pass_time(now)
-        self.watch = MonitorWatch(None, self.page.projection, None, lambda: self.story.now)
-
-    def get(self, path, **reviews):
-        api, replica = new_api("status"), replica_of(self.story)
-        for routes in account_routes, consequence_routes:
-            api.include_router(routes(replica, lambda: self.story.now, read_spans=self.watch.spans_until_now))
-        return TestClient(api).get(f"/accounts/A-1/{path}", params=reviews).json()
-
-    def under_review(self, month="2026-11", **reviews):
-        (shown,) = self.get(f"months/{month}", **reviews)["subscriptions"]
-        results = [("outage", outage) for outage in shown["outages"]]
-        results += [("verdict", shown["year"] or shown["quarter"] or shown["uptime"])]
-        results += [("right", shown["termination"])]
-        return {name for name, result in results if result and result["is_under_review"]}
 
 
 @pytest.mark.parametrize(

@@ -9,40 +9,26 @@ from msgspec.structs import replace
 
 from garant.events import Check, Evidence, LocationConfigured, TargetConfigured
 from garant.terms import Exact
-from garant.time import DAY, HOUR, MINUTE
+from garant.time import DAY, MINUTE
 from services.console.screens.credits.explanation import _list_reporters
 from services.status.history.snapshot import decode_snapshot, encode_snapshot, open_projection
 from services.status.history.target_history import forget_before, staff_corrections
 from services.status.targets.latest_results import LatestResult, LatestResults
 from services.status.unconfirmed.api import unconfirmed_routes
 from services.status.unconfirmed.credits import rest_on_monitors
-from services.status.unconfirmed.downtime import find_reported_spans, leave_out_corrected
+from services.status.unconfirmed.downtime import find_reported_spans
 from services.status.unconfirmed.watch import MonitorWatch, judge_votes
 from shared.locations.monitors import NO_SIGN_OF_LIFE, REPEATS_STOPPED
 from shared.requests.status.locations import CreditTotal
 from shared.settings import KafkaSettings
-from tests.services.audit.test_other_terms import explain
+from tests.services.audit.kit.explanations import explain
 from tests.services.sla.kit.other_terms import promise, subscribed, tiers, uptime
-from tests.services.sla.kit.story import Story, corrected, granted, instant, observed, started, state
+from tests.services.sla.kit.story import Story, corrected, granted, observed, started, state
 from tests.services.status.kit.projected_page import SILENT_AFTER, ProjectedPage, page_config
+from tests.services.status.kit.unconfirmed import AGENT, KUMA, START, at, down, page_of, unconfirmed, up
 
-KUMA = Evidence("monitor", "kuma", "reported by Uptime Kuma")
 GATUS = Evidence("monitor", "gatus", "reported by Gatus")
-AGENT = Evidence("tcp:443", "zurich", "refused")
-START = instant("2026-11-02 00:00")
 TIERS = promise(uptime(credit=tiers(("99.9", "10"), ("99", "25"), ("95", "100"))))
-
-
-def at(hours):
-    return instant(START + round(hours * HOUR))
-
-
-def down(hour, *because):
-    return replace(state(at(hour), "down"), because=because)
-
-
-def up(hour):
-    return state(at(hour), "up")
 
 
 def gap(hour):
@@ -51,16 +37,6 @@ def gap(hour):
 
 def trust(location, trusted=True):
     return LocationConfigured(location, "digest", START, "anna", "uptime-kuma", trusted)
-
-
-def unconfirmed(page, lone=None, expired=()):
-    now = page.projection.state
-    parts = leave_out_corrected(find_reported_spans(now, lone or {}, expired=expired), now.targets)
-    return [((one.starts_at - START) / HOUR, (one.ends_at - START) / HOUR) for one in parts]
-
-
-def page_of(*events):
-    return ProjectedPage({"shop": ["app"]}).record(up(0), *events)
 
 
 @pytest.mark.parametrize(

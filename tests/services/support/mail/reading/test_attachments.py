@@ -4,7 +4,6 @@ answer with files, too."""
 from __future__ import annotations
 
 import zlib
-from base64 import b64encode
 from email import message_from_bytes, policy
 from email.message import EmailMessage
 from typing import Any
@@ -19,6 +18,7 @@ from services.support.email.sending.packed_emails import read_emails
 from services.support.tables import outgoing_emails, raw_messages
 from shared.database import read_transaction, write_transaction
 from tests.services.support.kit.basics import ANNA, open_ticket, store_email
+from tests.services.support.kit.mime import answer
 
 PICTURE = b"\x89PNG" + bytes(range(256)) * 20
 
@@ -87,11 +87,6 @@ FILES = {
     "\u969c\u5bb3" * 40 + ".txt": b"",
     'a "quoted"; name.eml': b"Subject: x\r\n\r\nx",
 }
-
-
-def answer(files: dict[str, bytes], text: str | None = "See the files.") -> dict[str, Any]:
-    attachments = [{"name": name, "content": b64encode(data).decode()} for name, data in files.items()]
-    return {"text": text, "attachments": attachments}
 
 
 @pytest.fixture

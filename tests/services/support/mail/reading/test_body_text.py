@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import base64
-from hashlib import sha256
 
 import pytest
 
@@ -12,24 +11,7 @@ from services.console.screens.tickets.timeline import read_timeline
 from services.support.email.reading.attachments import list_attachments
 from services.support.email.reading.html_to_text import html_to_text
 from services.support.email.reading.parse_email import parse_email
-
-
-def leaf(kind: str, body: str, *headers: str) -> str:
-    return "\r\n".join([f"Content-Type: {kind}", *headers, "", body])
-
-
-def multi(kind: str, *parts: str) -> str:
-    boundary = sha256(repr(parts).encode()).hexdigest()[:8]
-    body = "".join(f"--{boundary}\r\n{one}\r\n" for one in parts) + f"--{boundary}--"
-    return leaf(f"multipart/{kind}; boundary={boundary}", body)
-
-
-def plain(text: str) -> str:
-    return leaf("text/plain; charset=utf-8", text)
-
-
-def html(text: str) -> str:
-    return leaf("text/html; charset=utf-8", f"<html><head></head><body>{text}</body></html>")
+from tests.services.support.kit.mime import FILE, html, leaf, multi, plain
 
 
 def signed(content: str) -> str:
@@ -44,7 +26,6 @@ def signed(content: str) -> str:
     return leaf("application/pkcs7-mime; smime-type=signed-data", data, "Content-Transfer-Encoding: base64")
 
 
-FILE = leaf("application/pdf; name=a.pdf", "%PDF", "Content-Disposition: inline; filename=a.pdf")
 APPLE = multi("mixed", html("one"), FILE, html("two"))
 EVENT = (
     "BEGIN:VCALENDAR\r\nBEGIN:VTIMEZONE\r\nDTSTART:16010101T030000\r\nEND:VTIMEZONE\r\nBEGIN:VEVENT\r\n"

@@ -18,7 +18,7 @@ from services.support.email.reading.attachments import (
 )
 from services.support.email.reading.parse_email import parse_email
 from tests.kit.memory import memory_below
-from tests.services.support.mail.reading.test_body_text import FILE, html, leaf, multi, plain
+from tests.services.support.kit.mime import FILE, html, leaf, multi, plain
 
 PICTURE = b"\x89PNG\xfb\xff\xfe"
 URL = f"data:image/png;base64,{base64.b64encode(PICTURE).decode()}"

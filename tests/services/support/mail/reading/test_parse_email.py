@@ -16,6 +16,7 @@ from services.support.email.reading.parse_email import ParsedEmail, parse_email
 from services.support.email.sending.bounces import parse_bounce
 from services.support.email.writing.compose_email import compose_email
 from tests.kit.effort import tries
+from tests.services.support.kit.mime import part
 from tests.services.support.kit.outgoing_emails import EMAIL
 
 HEAD = (
@@ -40,10 +41,6 @@ def check(email: ParsedEmail) -> ParsedEmail:
         replace(EMAIL, subject=email.subject, to_name=email.sender_name, references=email.references)
     )
     return email
-
-
-def part(body: bytes, *headers: bytes) -> bytes:
-    return b"--b\r\n" + b"\r\n".join(headers) + b"\r\n\r\n" + body + b"\r\n"
 
 
 def test_an_ordinary_email() -> None:

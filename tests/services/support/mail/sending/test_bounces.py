@@ -5,26 +5,7 @@ from __future__ import annotations
 import pytest
 
 from services.support.email.sending.bounces import Bounce, parse_bounce
-from tests.services.support.mail.reading.test_parse_email import part
-
-
-def report(*blocks: bytes, original: bytes = b"Message-ID: <reply.T-1@garant.example>") -> bytes:
-    """A delivery report (RFC 3464) about `blocks`, one for each recipient."""
-    status = b"\r\n\r\n".join((b"Reporting-MTA: dns; mx.demo.example", *blocks))
-    return (
-        b"Return-Path: <>\r\nFrom: MAILER-DAEMON@demo.example\r\nSubject: Undelivered\r\n"
-        b'Content-Type: multipart/report; report-type=delivery-status; boundary="b"\r\n\r\n'
-        + part(b"It did not arrive.", b"Content-Type: text/plain")
-        + part(status, b"Content-Type: message/delivery-status")
-        + part(original + b"\r\nSubject: x\r\n\r\nbody", b"Content-Type: message/rfc822")
-        + b"--b--\r\n"
-    )
-
-
-FAILED = (
-    b"Final-Recipient: rfc822; anna@demo.example\r\n"
-    b"Action: failed\r\nStatus: 5.1.1\r\nDiagnostic-Code: smtp; 550 5.1.1 no such\r\n user"
-)
+from tests.services.support.kit.mime import FAILED, report
 
 
 def test_a_delivery_report_is_a_bounce_of_the_email_that_it_quotes() -> None:

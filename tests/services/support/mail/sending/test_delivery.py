@@ -7,8 +7,6 @@ import os
 import signal
 import subprocess
 import sys
-from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
 from typing import Any
 
 import httpx2 as httpx
@@ -32,6 +30,8 @@ from tests.kit.mail.relay import Relay
 from tests.kit.waiting import WITHIN_S, until
 from tests.services.support.kit.basics import ANNA, OUR_ADDRESS, open_ticket
 from tests.services.support.kit.outgoing_emails import (
+    SHARED_ADDRESS,
+    delivering,
     outgoing_email,
     queue,
     queue_all,
@@ -39,7 +39,6 @@ from tests.services.support.kit.outgoing_emails import (
     read_states,
 )
 
-SHARED_ADDRESS = DeliveryOptions(OUR_ADDRESS, poll_s=0.02)
 OWN_ADDRESSES = DeliveryOptions(OUR_ADDRESS, OUR_ADDRESS.replace("@", "+*@"), poll_s=0.02)
 ONE_AT_A_TIME = DeliveryOptions(OUR_ADDRESS, poll_s=0.02, connections=1)
 
@@ -54,20 +53,6 @@ relay, options = SmtpRelay("127.0.0.1", int(port)), DeliveryOptions(sender, poll
 asyncio.run(deliver_emails(open_engine(url, SUPPORT_DATABASE), relay, options, wall_clock))
 """
 """A process that delivers emails one after the other."""
-
-
-@asynccontextmanager
-async def delivering(
-    engine: Engine, relay: Relay, options: DeliveryOptions = SHARED_ADDRESS
-) -> AsyncIterator[None]:
-    """Deliver emails for as long as the block lasts."""
-    server = SmtpRelay(relay.host, relay.port, local_name="test.example", timeout_s=WITHIN_S)
-    task = asyncio.create_task(deliver_emails(engine, server, options, wall_clock))
-    try:
-        yield
-    finally:
-        task.cancel()
-        await asyncio.wait({task})
 
 
 async def wait_for_states(engine: Engine, **expected: str) -> None:

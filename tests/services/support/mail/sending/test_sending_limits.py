@@ -22,8 +22,7 @@ from shared.database import write_transaction
 from tests.kit.mail.relay import Relay
 from tests.kit.waiting import until
 from tests.services.support.kit.basics import SetClock, api_client, serve_api
-from tests.services.support.kit.outgoing_emails import outgoing_email, read_states
-from tests.services.support.mail.sending.test_delivery import SHARED_ADDRESS, delivering
+from tests.services.support.kit.outgoing_emails import SHARED_ADDRESS, delivering, outgoing_email, read_states
 
 NOW = Instant(1_700_000_000_000)
 

@@ -12,7 +12,7 @@ from services.support.email.writing.render_email import render_email
 from services.support.notifications.status_page import write_status_email
 from services.support.settings import SupportSettings
 from shared.requests.support.status_notifications import StatusNotification
-from tests.services.support.notifications.test_status_notifications import ABOUT, NOW, notification
+from tests.services.support.kit.status_emails import ABOUT, NOW, notification
 
 
 def write(kind: str, language: str = "en", **about: object) -> Email:

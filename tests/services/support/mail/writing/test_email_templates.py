@@ -10,42 +10,20 @@ from html.parser import HTMLParser
 from typing import Any
 
 import pytest
-from msgspec.structs import replace
 
 from garant import events
 from garant.choices import LANGUAGES, Language
-from garant.terms import BUILT_IN, Exact, HolidayHours, Maintenance, Terms, Tier, Tiers, Week
+from garant.terms import BUILT_IN
 from garant.time import parse_instant
 from services.support.email.writing import translations
 from services.support.email.writing.render_email import RenderedEmail, render_email, render_reply
 from services.support.notifications.template_values import deadline_values, quota_values, terms_values
 from shared.locales.durations import format_minutes_nowrap
+from tests.services.support.kit.outgoing_emails import COMMON, JOURNAL, OTHER_TERMS, render_terms
 
 ZONE = "Europe/Zurich"
 NOW = parse_instant("2026-11-24T15:21:00.000Z")
 CONSOLE = "https://console.acme.example"
-JOURNAL = events.JournalPosition(0, 1, 0, "00")
-COMMON = {
-    "name": "Anna Rochat",
-    "vendor": "Acme SA",
-    "product": "Acme Suite",
-    "support_address": "support@acme.example",
-    "terms_url": "https://acme.example/terms",
-}
-OTHER_TERMS = replace(
-    BUILT_IN,
-    uptime=replace(
-        BUILT_IN.uptime,
-        credit=Tiers((Tier(Decimal("99.5"), Decimal("10")), Tier(Decimal("95"), Decimal("50.5")))),
-        maintenance=Maintenance(excluded=True, notice_hours=48),
-    ),
-    outage=replace(BUILT_IN.outage, credit=Exact()),
-    support=replace(
-        BUILT_IN.support,
-        week=Week(mon=(("08:00", "12:00"), ("13:00", "17:30")), sat=(("09:00", "12:00"),)),
-        holidays=(date(2027, 8, 1), HolidayHours(date(2027, 12, 24), ())),
-    ),
-)
 
 
 def render_quota(
@@ -79,13 +57,6 @@ def render_at_risk(language: Language, **more: str) -> RenderedEmail:
     return render_email(
         "at-risk", language, COMMON | deadline_values(event, None, language, ZONE, CONSOLE) | more
     )
-
-
-def render_terms(
-    language: Language, terms: Terms = BUILT_IN, version: str = "2027", **more: str
-) -> RenderedEmail:
-    event = events.TermsNoticeDue("A-1", version, date(2027, 1, 1), JOURNAL)
-    return render_email("terms", language, COMMON | terms_values(event, terms, language) | more)
 
 
 EMAILS: dict[Callable[..., RenderedEmail], tuple[str, ...]] = {

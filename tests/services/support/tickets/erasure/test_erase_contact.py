@@ -34,6 +34,7 @@ from tests.services.support.kit.basics import (
     store_email,
     support_database,
 )
+from tests.services.support.kit.erasure import dump
 from tests.services.support.kit.outgoing_emails import queue
 
 ADDRESS = "emilie.dupont@example.ch"
@@ -63,21 +64,6 @@ def add_correspondence(engine: Engine, http: httpx.Client) -> str:
         bounced = {"state": "bounced", "reason": f"5.1.1 <{ADDRESS}> unknown"}
         connection.execute(outgoing_emails.update().values(bounced))
     return ticket
-
-
-def dump(engine: Engine) -> str:
-    """Every value of every row, in lower case; emails as they were before they were compressed."""
-    texts = []
-    with read_transaction(engine) as connection:
-        for table in metadata.sorted_tables:
-            for row in connection.execute(select(table)):
-                for value in row:
-                    if isinstance(value, bytes | memoryview):
-                        data = bytes(value)
-                        texts.append((zlib.decompress(data) if data[:1] == b"\x78" else data).decode())
-                    else:
-                        texts.append(str(value))
-    return "\n".join(texts).lower()
 
 
 def secrets_in(text: str) -> list[str]:

@@ -12,7 +12,7 @@ from services.support.tickets.people.quoted_person import REMOVED
 from shared.database import read_transaction
 from shared.database.blobs import LARGE_BYTES
 from tests.services.support.kit.basics import ANNA, OUR_ADDRESS, email
-from tests.services.support.tickets.erasure.test_erased_quotes import (
+from tests.services.support.kit.erasure import (
     BEAT,
     HER_EMAIL,
     HERS,
@@ -20,7 +20,7 @@ from tests.services.support.tickets.erasure.test_erased_quotes import (
     beat_writes,
     secrets_left,
 )
-from tests.services.support.tickets.erasure.test_erased_quotes import inbox as inbox
+from tests.services.support.kit.erasure import inbox as inbox
 
 ROWS = f"Zoë Müller;zoe@demo.example\r\nJosé;{ANNA}\r\n"
 LOG = "log line number one two\n" * 15_000 + "THE END"

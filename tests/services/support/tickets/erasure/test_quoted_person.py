@@ -3,7 +3,7 @@
 import pytest
 
 from services.support.tickets.people.quoted_person import REMOVED, QuotedPerson, find_name
-from tests.shared.user_input.test_quoted_history import BANNER, join, mark, wrap
+from tests.shared.kit.quoted_emails import BANNER, join, mark, wrap
 
 ADDRESS = "anna@client.example"
 QUESTIONS = ["Why does the export of the invoices stop at page three?", "Can you call me at home tonight?"]

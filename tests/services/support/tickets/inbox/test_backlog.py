@@ -25,7 +25,7 @@ from shared.database import wall_clock, write_transaction
 from tests.kit.mail.imap_proxy import imap_proxy
 from tests.kit.waiting import until
 from tests.services.support.kit.basics import OUR_SERVER, SetClock, api_client, mailbox_settings, serve_api
-from tests.services.support.tickets.inbox.test_mailbox import email, rows, watching
+from tests.services.support.kit.mail_intake import email, rows, watching
 
 pytestmark = pytest.mark.parametrize("database", ["postgresql"], indirect=True)
 

@@ -15,10 +15,10 @@ from services.support.tickets.people.erase_contact import erase_contact
 from services.support.tickets.replies import answer_ticket
 from shared.database import write_transaction
 from tests.services.support.kit.basics import ANNA, OUR_ADDRESS, STAFF, Inbox, email, support_settings
-from tests.services.support.mail.reading.test_body_text import FILE, html, leaf, multi, plain
-from tests.services.support.tickets.inbox.test_ingest_email import FORGED, close, release, reply
-from tests.services.support.tickets.inbox.test_ingest_email import database as database
-from tests.services.support.tickets.inbox.test_ingest_email import inbox as inbox
+from tests.services.support.kit.inbox import FORGED, close, release, reply
+from tests.services.support.kit.inbox import database as database
+from tests.services.support.kit.inbox import inbox as inbox
+from tests.services.support.kit.mime import FILE, html, leaf, multi, plain
 
 TICKET = "T-000001"
 

@@ -5,13 +5,11 @@ On SQLite only: `test_acknowledgements.py` and `test_message_api.py` ingest emai
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from datetime import date
 from types import SimpleNamespace
 from typing import Any
 
 import pytest
-from sqlalchemy import Engine
 
 from garant.client.support.contacts import Contact
 from garant.events import FirstResponseSent, TicketClosed, TicketOpened, TicketReopened, TicketWithdrawn
@@ -21,7 +19,7 @@ from services.support.email.imap.mailbox import FetchedEmail
 from services.support.email.reading.attachments import download_attachment
 from services.support.email.sending.outbox import get_email
 from services.support.inbox import ingest_email as ingestion
-from services.support.inbox.email_commands import discard_email, release_email
+from services.support.inbox.email_commands import discard_email
 from services.support.inbox.ingest_email import ingest_email
 from services.support.tables import messages, outgoing_emails, raw_messages, ticket_message_ids, tickets
 from services.support.tickets.requester import Requester, choose_subscription
@@ -29,44 +27,14 @@ from services.support.tickets.ticket_events import NewTicket, open_ticket, recor
 from shared.database import write_transaction
 from tests.services.support.kit.basics import (
     ANNA,
-    MONDAY,
     OUR_ADDRESS,
     STAFF,
     Inbox,
-    SetClock,
-    add_customers,
     email,
-    support_database,
 )
+from tests.services.support.kit.inbox import FORGED, close, database, inbox, release, reply
 
-FORGED = "dkim=pass header.d=evil.example"
-
-
-@pytest.fixture(scope="module")
-def database(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Engine]:
-    with support_database("sqlite", tmp_path_factory.mktemp("support")) as engine:
-        yield engine
-
-
-@pytest.fixture
-def inbox(engine: Engine) -> Inbox:
-    clock = SetClock(MONDAY)
-    add_customers(engine, clock)
-    return Inbox(engine, clock)
-
-
-def close(inbox: Inbox, ticket: str = "T-000001") -> None:
-    with write_transaction(inbox.engine) as connection:
-        record_event(connection, TicketClosed("A-1", ticket, inbox.clock()), inbox.clock)
-
-
-def release(inbox: Inbox, message: int, **whose: Any) -> str | None:
-    with write_transaction(inbox.engine) as connection:
-        return release_email(connection, inbox.settings, message, inbox.clock, **whose)[0]
-
-
-def reply(subject: str = "Re: [T-000001]", number: int = 2, **more: Any) -> bytes:
-    return email(subject, message_id=f"<{number}@demo.example>", **more)
+__all__ = ["database", "inbox"]
 
 
 # Opening tickets

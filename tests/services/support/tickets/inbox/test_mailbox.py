@@ -6,24 +6,21 @@ from __future__ import annotations
 import asyncio
 import subprocess
 import sys
-from collections.abc import AsyncIterator, Iterator
-from contextlib import asynccontextmanager
+from collections.abc import Iterator
 from pathlib import Path
-from typing import Any
 
 import pytest
-from sqlalchemy import Engine, select
+from sqlalchemy import Engine
 
 from cli.local.ports import free_port
 from services.support.email.imap.mailbox import MailboxState
-from services.support.inbox.watch_mailbox import mailbox_problems, watch_mailbox
+from services.support.inbox.watch_mailbox import mailbox_problems
 from services.support.settings import SupportSettings
-from services.support.tables import messages
 from shared.database import wall_clock
-from tests.conftest import StartMail
 from tests.kit.databases import KINDS, SetClock
+from tests.kit.fixture_types import StartMail
 from tests.kit.mail.servers import MailServer
-from tests.kit.waiting import WITHIN_S, until
+from tests.kit.waiting import until
 from tests.services.support.kit.basics import (
     ANNA,
     OUR_SERVER,
@@ -32,6 +29,7 @@ from tests.services.support.kit.basics import (
     support_database,
     support_settings,
 )
+from tests.services.support.kit.mail_intake import append, email, rows, watching
 
 
 @pytest.fixture(scope="module")
@@ -44,39 +42,6 @@ def database(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Engine]:
 def engine(engine: Engine) -> Engine:
     add_customers(engine, SetClock())
     return engine
-
-
-@asynccontextmanager
-async def watching(engine: Engine, settings: SupportSettings) -> AsyncIterator[MailboxState]:
-    """The mailbox is read for as long as the block lasts."""
-    state, may_ingest = MailboxState(), asyncio.Event()
-    may_ingest.set()
-    task = asyncio.create_task(watch_mailbox(engine, settings, wall_clock, state, may_ingest))
-    try:
-        yield state
-        assert not task.done(), task.exception()
-    finally:
-        task.cancel()
-        await asyncio.wait({task}, timeout=WITHIN_S)
-
-
-def email(name: str, *headers: str, body: str = "Please look.") -> bytes:
-    top = (f"From: {ANNA}", f"Subject: {name}", f"Message-ID: <{name}@demo.example>", *headers)
-    return "\r\n".join([*top, "", body, ""]).encode()
-
-
-def append(server: MailServer, settings: SupportSettings, *emails: bytes) -> None:
-    """Put emails into the mailbox as our server would have delivered them."""
-    headers = [f"Authentication-Results: {OUR_SERVER}; dkim=pass header.d=demo.example\r\n"]
-    headers += [f"Received: from x by {OUR_SERVER}; now\r\n"] * settings.received_hops
-    with server.imap(settings.address) as client:
-        for raw in emails:
-            client.append("INBOX", "".join(headers).encode() + raw)
-
-
-def rows(engine: Engine) -> list[Any]:
-    with engine.connect() as connection:
-        return list(connection.execute(select(messages).order_by(messages.c.message)).all())
 
 
 def states(engine: Engine) -> list[str]:

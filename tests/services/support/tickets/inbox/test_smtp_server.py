@@ -5,8 +5,7 @@ from __future__ import annotations
 
 import asyncio
 import smtplib
-from collections.abc import AsyncIterator, Iterator
-from contextlib import asynccontextmanager
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
@@ -15,7 +14,6 @@ from sqlalchemy import Engine, select
 
 from cli.local.ports import free_port
 from garant.time import parse_instant
-from services.support.inbox.smtp_server import start_smtp_servers
 from services.support.settings import SupportSettings
 from services.support.tables import SUPPORT_DATABASE, messages, tickets
 from shared.database import open_engine
@@ -28,8 +26,8 @@ from tests.services.support.kit.basics import (
     support_database,
     support_settings,
 )
+from tests.services.support.kit.mail_intake import NOON, running
 
-NOON = "2026-11-23T12:00:00.000Z"
 SENDER = "bounces@demo.example"
 RAW = email().partition(b"\r\n")[2]
 """An email without the Return-Path that the server adds."""
@@ -52,20 +50,6 @@ def settings() -> SupportSettings:
     return support_settings(
         smtp_listen_port=free_port(), lmtp_listen_port=free_port(), max_message_bytes=100_000
     )
-
-
-@asynccontextmanager
-async def running(engine: Engine, settings: SupportSettings, *, ready: bool = True) -> AsyncIterator[None]:
-    """Both servers; until support is `ready` they ask to try again later."""
-    may_ingest = asyncio.Event()
-    if ready:
-        may_ingest.set()
-    servers = await start_smtp_servers(engine, settings, SetClock(NOON), may_ingest)
-    try:
-        yield
-    finally:
-        for server in servers:
-            server.close()
 
 
 async def send(

@@ -19,7 +19,7 @@ from tests.services.support.kit.basics import (
     email,
 )
 from tests.services.support.kit.basics import open_ticket as open_by_api
-from tests.services.support.tickets.test_outage_tickets import report
+from tests.services.support.kit.tickets import report
 
 UGO, AGENCY = "ugo@demo.example", "info@agency.example"
 DOWN = OUR_ADDRESS.replace("@", "+down@")

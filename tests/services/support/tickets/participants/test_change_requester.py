@@ -4,7 +4,7 @@ import pytest
 
 from services.support.tables import tickets
 from tests.services.support.kit.basics import ANNA, STAFF, open_ticket
-from tests.services.support.tickets.participants.test_participants import (
+from tests.services.support.kit.participants import (
     CARLA,
     EVA,
     FIRST,
@@ -15,7 +15,7 @@ from tests.services.support.tickets.participants.test_participants import (
     api_settings,
     desk,
 )
-from tests.services.support.tickets.test_portal_tickets import TOKEN, ask
+from tests.services.support.kit.tickets import TOKEN, ask
 
 __all__ = ["api_settings", "desk"]
 

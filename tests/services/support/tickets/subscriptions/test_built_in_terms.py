@@ -17,11 +17,11 @@ from services.support.tickets.without_support import drop_built_in_deadlines
 from shared.database import read_transaction, write_transaction
 from tests.kit.chosen_terms import forget_choice, keep_terms_in_support
 from tests.kit.stored_terms import store_terms
+from tests.services.support.kit.acknowledgements import plain_text
 from tests.services.support.kit.basics import Inbox, email
-from tests.services.support.notifications.test_notifications import DUE, NOW, YEAR, Support, at, notice
-from tests.services.support.notifications.test_terms_notices import ANNA
-from tests.services.support.tickets.subscriptions.test_plans import on_plan, open_for, worklist
-from tests.services.support.tickets.test_acknowledgements import plain_text
+from tests.services.support.kit.notifications import DUE, NOW, YEAR, Support, at, notice
+from tests.services.support.kit.status_emails import ANNA
+from tests.services.support.kit.tickets import on_plan, open_for, worklist
 
 TIMES = count(parse_instant(NOW))  # stored terms are cached by the time of their record
 both_answers = pytest.mark.parametrize("applied", [True, False])

@@ -13,11 +13,12 @@ from garant.time import HOUR, MINUTE, format_instant
 from services.support.subscriptions.remaining_quota import has_quota_on
 from services.support.tables import outgoing_emails
 from shared.database import write_transaction
+from shared.topics import TOPIC_OF
 from tests.kit.stored_terms import store_terms
 from tests.services.sla.kit.story import Story, cancelled, changed, started
-from tests.services.sla.projections.promises.test_quota_of_successors import MARKER
+from tests.services.sla.kit.successors import MARKER
 from tests.services.support.kit.basics import Inbox, email, open_ticket
-from tests.services.support.notifications.test_notifications import ANNA, TOPIC_OF, Support
+from tests.services.support.kit.notifications import ANNA, Support
 
 pytestmark = pytest.mark.parametrize("database", ["sqlite"], indirect=True)
 

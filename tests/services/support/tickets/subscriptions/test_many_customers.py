@@ -11,7 +11,7 @@ from services.support.tables import quotas, subscriptions
 from shared.database import read_transaction
 from tests.kit.databases import recorded_statements
 from tests.services.billing.kit.basics import started
-from tests.services.support.notifications.test_notifications import Support
+from tests.services.support.kit.notifications import Support
 
 YEAR, END = date(2025, 1, 1), date(2027, 1, 1)
 

@@ -24,48 +24,26 @@ from services.support.subscriptions.plans import read_plan
 from services.support.subscriptions.remaining_quota import list_remaining_quotas
 from services.support.tables import SUPPORT_DATABASE, outgoing_emails
 from services.support.tickets.acknowledgements import render_acknowledgement
-from services.support.tickets.requester import Requester
-from services.support.tickets.ticket_events import NewTicket, get_ticket, open_ticket
+from services.support.tickets.ticket_events import get_ticket
 from services.support.tickets.ticket_queries import read_ticket
 from services.support.tickets.without_support import find_tickets_without_support, mark_without_support
-from services.support.tickets.worklist import read_worklist
 from shared.database import migrate, open_engine, wall_clock, write_transaction
 from shared.kafka.publish import publish_events
 from tests.kit.stored_terms import store_terms
 from tests.services.sla.kit.service import sla_service
-from tests.services.sla.kit.story import cancelled, changed, started
+from tests.services.sla.kit.story import cancelled, changed
+from tests.services.support.kit.acknowledgements import plain_text
 from tests.services.support.kit.basics import Inbox, email, mailbox_settings
-from tests.services.support.notifications.test_notifications import ANNA, DUE, YEAR, Support, at, warned
-from tests.services.support.tickets.test_acknowledgements import plain_text
+from tests.services.support.kit.notifications import ANNA, DUE, YEAR, Support, at, warned
+from tests.services.support.kit.tickets import mark_all, on_plan, open_for, worklist
 
 TERMS = replace(BUILT_IN, plans={"free": Plan(support=None, quota=None), "hours": Plan(support=None)})
-
-
-def on_plan(plan, subscription="S-1", account="A-1"):
-    return replace(started(subscription, account, starts_on="2026-01-01"), plan=plan)
 
 
 @pytest.fixture
 def support(engine):
     store_terms(engine, TERMS)
     return Support(engine, ANNA)
-
-
-def mark_all(support):
-    for ticket in find_tickets_without_support(support.engine, support.clock()):
-        mark_without_support(support.engine, support.settings, ticket, support.clock)
-
-
-def worklist(support, later_ms=0):
-    with support.engine.connect() as connection:
-        return read_worklist(connection, support.clock() + later_ms)
-
-
-def open_for(support, ticket, subscription="S-1", account="A-1", ago_ms=0):
-    who = Requester(account, None, "fr", subscription)
-    new = NewTicket(who, "down", support.clock() - ago_ms, "api", ticket=ticket)
-    with write_transaction(support.engine) as connection:
-        open_ticket(connection, new, support.clock)
 
 
 def test_a_subscription_has_the_plan_that_the_sla_service_gives_it(support):

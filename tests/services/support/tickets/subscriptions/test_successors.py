@@ -29,7 +29,7 @@ from shared.topics import SUBSCRIPTION_EVENTS
 from tests.kit.stored_terms import store_terms
 from tests.kit.waiting import eventually
 from tests.services.sla.kit.story import Story, cancelled, changed, started
-from tests.services.sla.projections.promises.test_quota_of_successors import MARKER, used
+from tests.services.sla.kit.successors import MARKER, used
 from tests.services.support.kit.basics import (
     ANNA,
     Inbox,
@@ -39,7 +39,7 @@ from tests.services.support.kit.basics import (
     set_deadline,
     support_settings,
 )
-from tests.services.support.notifications.test_notifications import Support
+from tests.services.support.kit.notifications import Support
 
 CHANGE = "2026-11-05"
 FIRST = started(starts_on="2025-01-01")

@@ -7,7 +7,7 @@ from garant.terms import BUILT_IN, Plan
 from tests.kit.stored_terms import store_terms
 from tests.services.sla.kit.story import cancelled, started
 from tests.services.support.kit.basics import open_ticket, set_deadline
-from tests.services.support.notifications.test_notifications import Support
+from tests.services.support.kit.notifications import Support
 
 FIRST, END = started(starts_on="2026-03-01"), cancelled("2026-11-01")
 SUCCESSOR = started("S-2", starts_on="2026-11-01")

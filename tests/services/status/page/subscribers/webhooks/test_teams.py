@@ -31,11 +31,11 @@ from tests.cli.kit.commands import TOKEN, garant, garant_json, refusal, run, ser
 from tests.kit.webhook_receiver import WEBHOOK_HOST, WebhookReceiver
 from tests.services.sla.kit.story import started
 from tests.services.status.kit import basics as page
-from tests.services.status.kit.alerting import CONSOLE, Installation
+from tests.services.status.kit.alerting import CONSOLE, AlertingStatus
 from tests.services.status.kit.basics import NOW, rows
 from tests.services.status.kit.projected_page import page_config
-from tests.services.status.page.subscribers.test_paced_changes import Page
-from tests.services.status.page.subscribers.webhooks.test_webhook_order import attempt
+from tests.services.status.kit.subscribers import Page
+from tests.services.status.kit.webhooks import attempt
 
 PATH = f"/powerautomate/automations/direct/cu/07/workflows/{'5' * 32}/triggers/manual/paths/invoke"
 QUERY = f"?api-version=1&sp=%2Ftriggers%2Fmanual%2Frun&sv=1.0&sig=hush{'_' * 39}"
@@ -103,7 +103,7 @@ def test_a_long_text_is_shortened_to_fit_and_keeps_its_button(line):
 
 def test_alerts_announcements_and_tests_come_as_cards_in_the_webhooks_language(engine):
     hook = add(engine, alerts=("target",), language="de")
-    here = Installation(engine, started())
+    here = AlertingStatus(engine, started())
     here.down()
     here.alerts()
     (alert,) = rows(engine, webhook_calls)

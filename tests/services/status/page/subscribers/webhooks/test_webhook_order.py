@@ -8,23 +8,14 @@ from sqlalchemy import Engine
 from garant.client.status.targets import Condition
 from garant.time import DAY, HOUR, MINUTE, SECOND, Instant
 from services.status.subscribers.announcements import Announcement
-from services.status.subscribers.webhook_delivery import CallResult, _due_calls, _note_result, post
+from services.status.subscribers.webhook_delivery import _due_calls, _note_result, post
 from services.status.subscribers.webhooks import queue_calls
 from shared.database import write_transaction
 from tests.kit.webhook_receiver import WebhookReceiver
 from tests.services.status.kit.basics import NOW, ON_BOTH, change
-from tests.services.status.page.subscribers.webhooks.test_webhooks import PAGE, local, queue, states
+from tests.services.status.kit.webhooks import PAGE, attempt, local, queue, states
 
 URL = "https://hooks.demo.example/"
-
-
-def attempt(engine: Engine, after_ms: int, status: int | None = 200) -> list[str]:
-    """Answers calls with `status` until none is due; returns their announcements."""
-    now, posted = Instant(NOW + after_ms), []
-    while due := _due_calls(engine, now, set()):
-        _note_result(engine, due[0], CallResult(status, f"answered {status}"), now)
-        posted.append(due[0].announcement)
-    return posted
 
 
 def announce(engine: Engine, after_ms: int, key: str) -> None:

@@ -54,10 +54,10 @@ from tests.kit.broken_steps import break_for
 from tests.kit.databases import SetClock
 from tests.kit.waiting import until
 from tests.kit.webhook_receiver import WEBHOOK_HOST, WebhookReceiver
-from tests.services.status.kit.basics import NOW, change, clock, component, site
+from tests.services.status.kit.basics import NOW, change, clock
 from tests.services.status.kit.projected_page import page_config
+from tests.services.status.kit.webhooks import PAGE, local, queue, states
 
-PAGE = site(component("api"), component("web"))
 SECRET = "whsec_" + base64.b64encode(b"0" * 32).decode()
 
 
@@ -74,30 +74,8 @@ async def receiver(tmp_path: Path) -> AsyncIterator[WebhookReceiver]:
         yield found
 
 
-async def here(_host: str) -> list[str]:
-    """DNS of the tests: every name is this machine."""
-    return ["127.0.0.1"]
-
-
-def local(receiver: WebhookReceiver, **more: Any) -> AddressRules:
-    return AddressRules(**{"allow_private": True, "ca_file": receiver.ca_file, "lookup": here, **more})
-
-
 def queued_call(url: str, body: str = '{"a":"é"}') -> QueuedCall:
     return QueuedCall("msg_1", "h1", url, SECRET, body, NOW, 0)
-
-
-def queue(engine: Engine, *urls: str, number: int = 1) -> str:
-    """Webhooks for everything, and so many entries for them; the last webhook's id."""
-    with write_transaction(engine) as connection:
-        for url in urls:
-            hook, _, _ = add_webhook(connection, url, None, None, clock(NOW - 1))
-        announced = [
-            Announcement(f"change/{n}", NOW + n, ("api",), change(Condition.DOWN, NOW + n))
-            for n in range(number)
-        ]
-        queue_calls(connection, PAGE, announced, NOW)
-    return hook
 
 
 @asynccontextmanager
@@ -116,13 +94,6 @@ async def pass_rounds(rounds: list[None]) -> None:
     """Waits until the delivery has looked for due calls three more times."""
     rounds.clear()
     await until(lambda: len(rounds) > 3)
-
-
-def states(engine: Engine) -> list[tuple[str, int, str]]:
-    c = webhook_calls.c
-    with read_transaction(engine) as connection:
-        rows = connection.execute(select(c.state, c.attempts, c.reason).order_by(c.announcement))
-        return [(row.state, row.attempts, row.reason) for row in rows]
 
 
 # Where webhooks may go
