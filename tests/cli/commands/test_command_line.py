@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from cli import main
-from tests.cli.commands.reference import PAGE, all_commands, first_sentence, reference
+from tests.cli.kit.command_reference import PAGE, all_commands, first_sentence, reference
 from tests.cli.kit.commands import garant, run
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -95,5 +95,5 @@ def test_a_file_that_is_not_there_is_one_line(
 
 def test_the_reference_has_every_top_level_command() -> None:
     assert PAGE.read_text() == reference(), (
-        "run `python -m tests.cli.commands.reference`, and commit the page"
+        "run `python -m tests.cli.kit.command_reference`, and commit the page"
     )

@@ -12,7 +12,7 @@ from cli.commands.page_texts import texts_by_language
 from cli.terminal.options import LANGUAGES
 from cli.terminal.typed_values import ADDRESS, AMOUNT, COUNTRY, DATE, INSTANT, MINUTES, SECONDS, SENDER, URL
 from garant.errors import OperatorError
-from tests.cli.commands.reference import all_commands
+from tests.cli.kit.command_reference import all_commands
 
 
 @pytest.fixture

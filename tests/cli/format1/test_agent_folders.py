@@ -21,7 +21,7 @@ from garant.events.codec import encode
 from services.probe.results.records import WaitingEvent, decode_record
 from services.probe.results.spool import Spool
 from shared.settings import KafkaSettings
-from tests.cli.format1.old_installation import unpack_home
+from tests.cli.kit.format1_installation import unpack_home
 from tests.kit.waiting import WITHIN_S, eventually
 from tests.services.probe.kit.agent_process import CONFIGURATION, agent, count, published
 

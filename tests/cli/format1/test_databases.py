@@ -52,7 +52,7 @@ from services.support.email.sending.due_emails import select_due_emails
 from services.support.notifications.write_notifications import write_due_notifications
 from shared.database import SENDING, DatabaseUnusable, migrate, open_engine, read_transaction, try_lock
 from shared.topics import CREDITS, DEADLINES, NOTICES, QUOTA, TERMS_EVENTS, UPTIME_CHANGES, Topic
-from tests.cli.format1.old_installation import old_databases, recorded_answers, unpack_backup
+from tests.cli.kit.format1_installation import old_databases, recorded_answers, unpack_backup
 from tests.kit.chosen_terms import keep_terms_in_support
 from tests.kit.databases import KINDS, SetClock, empty_url
 from tests.services.billing.kit.basics import RULES, Billing, book_credit

@@ -24,7 +24,7 @@ from garant.events.codec import decode_event
 from services.sla.projections.engine.history import History
 from services.sla.projections.engine.sla_projection import JournalCorrupted, SlaProjection
 from shared.topics import CREDITS, JOURNAL, REJECTED, UPTIME_CHANGES
-from tests.cli.format1.old_installation import recorded_replay, unpack_backup, unpack_replay_file
+from tests.cli.kit.format1_installation import recorded_replay, unpack_backup, unpack_replay_file
 
 pytestmark = pytest.mark.usefixtures("clean_environment")
 

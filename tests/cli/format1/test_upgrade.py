@@ -25,7 +25,7 @@ from shared.kafka.blocking_reader import partition_offsets, read_topic
 from shared.kafka.topic_admin import TopicMismatch, ensure_topics, open_admin
 from shared.settings import KafkaSettings
 from shared.topics import CREDITS, JOURNAL
-from tests.cli.format1.old_installation import old_databases, recorded_answers, unpack_backup, unpack_home
+from tests.cli.kit.format1_installation import old_databases, recorded_answers, unpack_backup, unpack_home
 from tests.kit.garant_up import garant_in, new_environment, running
 from tests.kit.ordered_producer import ordered_producer
 from tests.kit.waiting import eventually

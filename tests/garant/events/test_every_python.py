@@ -21,7 +21,7 @@ from garant.events.codec import Undecodable, decode_entry_with_event, decode_eve
 from garant.time import format_instant, parse_instant
 from garant.unicode14 import quote
 from shared import calendar
-from tests.garant.events.mutations import replay_mutations
+from tests.garant.kit.mutations import replay_mutations
 
 ROOT = Path(__file__).parents[3]
 HOUR_24 = (ROOT / "tests/services/audit/golden/python314/hour-24.jsonl").read_bytes().splitlines()

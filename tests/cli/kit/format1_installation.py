@@ -27,7 +27,7 @@ from sqlalchemy import NullPool, create_engine
 
 from tests.kit.databases import empty_url
 
-FIXTURE = Path(__file__).parent / "fixture"
+FIXTURE = Path(__file__).parents[1] / "format1" / "fixture"
 DATABASES = ("billing", "support", "notify", "status")
 
 

@@ -19,7 +19,7 @@ from garant.terms import BUILT_IN
 from garant.time import HOUR, MINUTE, format_instant
 from shared.calendar import add_months, local_date, month_of
 from shared.clock import wall_clock
-from tests.cli.format1.old_release import ZAMMAD_SECRET, OldRelease
+from tests.cli.kit.format1_release import ZAMMAD_SECRET, OldRelease
 from tests.kit.waiting import eventually
 
 _DEMO_MONTH = """

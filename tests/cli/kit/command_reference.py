@@ -1,5 +1,5 @@
 """Writes docs/reference/commands.md from the commands themselves: `python -m
-tests.cli.commands.reference`."""
+tests.cli.kit.command_reference`."""
 
 from __future__ import annotations
 

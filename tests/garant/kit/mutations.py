@@ -1,5 +1,5 @@
 """Seeded histories of damaged events, and what they lead to. It needs only msgspec and tzdata, so that
-release 0.6.0 can run it on any Python: `PYTHONPATH=RELEASE python tests/garant/events/mutations.py COUNT`."""
+release 0.6.0 can run it on any Python: `PYTHONPATH=RELEASE python tests/garant/kit/mutations.py COUNT`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,5 @@
-"""Writes the fixture: `python -m tests.cli.format1.write_fixture CHECKOUT sqlite`, then with `postgresql`."""
+"""Writes the fixture: `python -m tests.cli.kit.write_format1_fixture CHECKOUT sqlite`, then with
+`postgresql`."""
 
 from __future__ import annotations
 
@@ -16,9 +17,9 @@ from typing import Any
 
 import click
 
-from tests.cli.format1 import story
-from tests.cli.format1.old_installation import DATABASES, FIXTURE
-from tests.cli.format1.old_release import OldRelease
+from tests.cli.kit import format1_story
+from tests.cli.kit.format1_installation import DATABASES, FIXTURE
+from tests.cli.kit.format1_release import OldRelease
 from tests.kit.databases import KINDS, empty_url
 from tests.kit.waiting import eventually
 from tests.system.upgrade.installation import _dump, _pack
@@ -68,16 +69,16 @@ def _live_through_story(old: OldRelease) -> dict[str, Any]:
     with ExitStack() as broker:
         broker.enter_context(old.broker())
         with old.services():
-            for step in story.BEFORE_FIRST_CUT:
+            for step in format1_story.BEFORE_FIRST_CUT:
                 step(old)
             old.garant("backup", "write", str(old.work / "backup"))
-            for step in story.AFTER_FIRST_CUT:
+            for step in format1_story.AFTER_FIRST_CUT:
                 step(old)
             eventually(lambda: _emails_are_sent(old))
-            story.work_without_mail_server(old)
+            format1_story.work_without_mail_server(old)
             old.stop("sla")
             broker.close()
-            story.work_without_kafka(old)
+            format1_story.work_without_kafka(old)
             return _read_answers(old)
 
 
