@@ -466,7 +466,7 @@ def correct_downtime(target: str, author: str, dry_run: bool, yes: bool, **corre
     was right but does not count, use `garant target exclude`.
     """
     from cli.outages.review import review_correction
-    from services.sla.audit.outage_import.plan import ObservedSpan
+    from services.sla.audit.outage_import.spans import ObservedSpan
 
     warn_of_unmonitored([target])
     STATUS.call(GET_TARGET, target)  # fail for an unknown target before asking for confirmation

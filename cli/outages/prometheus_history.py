@@ -22,8 +22,8 @@ from services.probe.configuration.configured_targets import read_target
 from services.probe.configuration.prometheus import PrometheusLocation
 from services.probe.prometheus.client import QueryFailed
 from services.probe.prometheus.history import TargetHistory
-from services.sla.audit.outage_import.plan import ObservedSpan
 from services.sla.audit.outage_import.problems import ImportRefused
+from services.sla.audit.outage_import.spans import ObservedSpan
 from services.sla.audit.outage_import.targets import read_known_targets
 from services.sla.projections.states.state_confirmation import Effects, StateChange, TargetStatus, apply_slot
 

@@ -16,7 +16,7 @@ from garant.client.status.targets import ExclusionResponse
 from garant.errors import OperatorError
 from garant.events import Event
 from garant.time import DAY, format_instant
-from services.sla.audit.outage_import.plan import ImportPlan, ObservedSpan, TargetPlan
+from services.sla.audit.outage_import.plan import ImportPlan, TargetPlan
 from services.sla.audit.outage_import.problems import ImportRefused, Problem
 from services.sla.audit.outage_import.run import (
     ImportPreview,
@@ -24,6 +24,7 @@ from services.sla.audit.outage_import.run import (
     preview_import,
     publish_import,
 )
+from services.sla.audit.outage_import.spans import ObservedSpan
 from services.sla.audit.outage_import.targets import KnownTargets, read_known_targets
 from shared.clock import wall_clock
 from shared.locales.durations import format_duration

@@ -23,7 +23,7 @@ from starlette.middleware.gzip import GZipMiddleware
 from garant.client import RequestRefused, ServiceAway
 from garant.client.tokens import TokenMissing
 from services.console.access.browser_security import BrowserSecurity
-from services.console.access.errors import ForeignForm, RoleMissing, SignInNeeded
+from services.console.access.errors import RoleMissing
 from services.console.access.sessions import Sessions
 from services.console.background.credit_explanations import CreditExplanations
 from services.console.background.evidence_files import EvidenceFiles
@@ -31,6 +31,7 @@ from services.console.background.outage_imports import OutageImports
 from services.console.background.terms_comparisons import TermsComparisons
 from services.console.lookups.service_health import read_counters
 from services.console.pages.assets import Assets
+from services.console.pages.errors import ForeignForm, SignInNeeded
 from services.console.pages.forms import describe_refusal
 from services.console.pages.live_updates import LiveUpdates
 from services.console.pages.preparing import show_preparation

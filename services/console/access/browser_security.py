@@ -10,22 +10,10 @@ from starlette.responses import PlainTextResponse, Response
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from services.console.access.sessions import Sessions
+from services.console.pages.browser_security import add_security_headers, is_same_origin
 from services.console.settings import SIGN_IN_ADVICE, ConsoleSettings
 from shared.security.proxies import is_from_this_machine
 
-POLICY = (
-    "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; "
-    "form-action 'self'; frame-ancestors 'none'; base-uri 'none'"
-)
-_HEADERS = {
-    "Content-Security-Policy": POLICY,
-    "X-Frame-Options": "DENY",
-    "X-Content-Type-Options": "nosniff",
-    "Referrer-Policy": "same-origin",
-    "Cross-Origin-Opener-Policy": "same-origin",
-    "Cross-Origin-Resource-Policy": "same-origin",
-    "Permissions-Policy": "camera=(), geolocation=(), microphone=()",
-}
 _FOR_MACHINES = ("/live", "/ready", "/metrics")
 _FOR_CUSTOMERS = ("/credits/shared/", "/static/", "/language")
 """The path prefixes that a customer needs in order to open a shared link to a credit."""
@@ -80,25 +68,3 @@ class BrowserSecurity:
     def _is_our_name(self, headers: Headers) -> bool:
         names = self._settings.own_names
         return not names or urlsplit(f"//{headers.get('host', '')}").hostname in names
-
-
-def add_security_headers(sent: MutableHeaders, secure: bool) -> None:
-    """Adds the default security headers that a response lacks, and HSTS if `secure` (https) is set."""
-    for name, value in _HEADERS.items():
-        sent.setdefault(name, value)
-    sent.setdefault("Cache-Control", "no-store")
-    if secure:
-        sent["Strict-Transport-Security"] = "max-age=31536000"
-
-
-def is_same_origin(headers: Headers) -> bool:
-    """Whether a request comes from a console page, by Sec-Fetch-Site or, in older browsers, by Origin."""
-    if site := headers.get("sec-fetch-site"):
-        return site == "same-origin"
-    return bool(headers.get("host")) and urlsplit(headers.get("origin", "")).netloc == headers["host"]
-
-
-def local_path(address: str) -> str:
-    """Returns `address` if it is a local path, or else "/", to prevent an open redirect after the sign-in."""
-    leads_elsewhere = address[:1] != "/" or address[1:2] in ("/", "\\") or not address.isprintable()
-    return "/" if leads_elsewhere else address

@@ -21,6 +21,7 @@ from msgspec import Struct, structs
 from garant.choices import Role
 from garant.decoding import decoded_in_threads
 from garant.time import HOUR, MINUTE, SECOND
+from services.console.pages.browser_security import cookie_arguments
 from services.console.people import Person
 from shared.clock import Clock
 
@@ -51,18 +52,6 @@ class Session(Struct, frozen=True):
     def is_restricted(self, now: int) -> bool:
         """Whether the session allows only reading and routine forms at `now` (ms)."""
         return self.is_emailed or (self.is_lasting and now >= self.started_at + LONGEST_MS)
-
-
-def cookie_arguments(name: str, value: str, lasts_ms: int, secure: bool) -> dict[str, Any]:
-    """The arguments of `Response.set_cookie` for a cookie that no script can read."""
-    return {
-        "key": name,
-        "value": value,
-        "max_age": lasts_ms // SECOND,
-        "secure": secure,
-        "httponly": True,
-        "samesite": "lax",
-    }
 
 
 class Sessions:

@@ -22,7 +22,7 @@ from garant.client import RequestRefused, ServiceAway
 from garant.client.support.profile import SeverityTexts
 from garant.terms import BUILT_IN
 from garant.time import MINUTE, parse_instant
-from services.console.access.sessions import cookie_arguments
+from services.console.pages.browser_security import cookie_arguments
 from services.console.pages.forms import Form
 from services.console.pages.renderer import render_page
 from shared.calendar import local_date

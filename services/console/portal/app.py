@@ -18,10 +18,10 @@ from starlette.middleware.gzip import GZipMiddleware
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from garant.client.status.evidence import GET_OWN_EVIDENCE
-from services.console.access.browser_security import add_security_headers, is_same_origin
 from services.console.background.credit_explanations import CreditExplanations
 from services.console.background.evidence_files import EvidenceFiles
 from services.console.pages.assets import Assets
+from services.console.pages.browser_security import add_security_headers, is_same_origin
 from services.console.pages.preparing import show_preparation
 from services.console.portal import credit_links, pages, sign_in
 from services.console.portal.customer_request import LANGUAGE_COOKIE, CustomerContext, Portal, read_customer

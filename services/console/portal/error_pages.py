@@ -13,8 +13,8 @@ from starlette.exceptions import HTTPException
 
 from garant.client import RequestRefused
 from garant.client.tokens import TokenMissing
-from services.console.access.browser_security import add_security_headers
-from services.console.access.errors import ForeignForm, SignInNeeded
+from services.console.pages.browser_security import add_security_headers
+from services.console.pages.errors import ForeignForm, SignInNeeded
 from services.console.portal.customer_request import CustomerContext
 
 log = structlog.get_logger()

@@ -19,8 +19,7 @@ from garant.choices import LANGUAGES
 from garant.client import RequestRefused
 from garant.client.support.portal import END_SESSION, REQUEST_SIGN_IN_LINK, START_SESSION
 from garant.time import DAY
-from services.console.access.browser_security import local_path
-from services.console.access.sessions import cookie_arguments
+from services.console.pages.browser_security import cookie_arguments, local_path
 from services.console.portal.customer_request import (
     LANGUAGE_COOKIE,
     CustomerContext,

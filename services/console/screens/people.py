@@ -12,7 +12,7 @@ from fastapi.responses import Response
 from garant.choices import Role
 from garant.client import RequestRefused
 from garant.client.support import staff
-from services.console.access.browser_security import local_path
+from services.console.pages.browser_security import local_path
 from services.console.staff.email_sign_in import read_passkey_response, send_passkey_options
 from services.console.staff.request import StaffRequest
 from services.console.staff.screen import Screen

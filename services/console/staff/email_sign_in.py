@@ -20,8 +20,8 @@ from garant.client import SUPPORT, RequestRefused
 from garant.client.support import staff
 from garant.client.support.backups import GET_BACKUPS
 from garant.time import DAY, HOUR
-from services.console.access.browser_security import local_path
 from services.console.access.sessions import LONGEST_MS, Session
+from services.console.pages.browser_security import local_path
 from services.console.pages.renderer import read_locale
 from services.console.people import Person
 from services.console.staff.request import RequestContext

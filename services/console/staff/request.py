@@ -25,7 +25,6 @@ from garant.client.support.profile import GET_SEVERITIES, Brand, Profile, Severi
 from garant.client.support.staff import LIST_STAFF, StaffMember
 from garant.time import parse_instant
 from services.console.access.browser_security import LIVE_HEADER
-from services.console.access.errors import ForeignForm, SignInNeeded
 from services.console.access.sessions import Session, Sessions
 from services.console.lookups.colleagues import read_colleagues, read_contact_name
 from services.console.lookups.customers import Customers
@@ -33,6 +32,7 @@ from services.console.lookups.features import KnownFeatures
 from services.console.lookups.target_lists import TargetLists
 from services.console.lookups.zone import ConsoleZone
 from services.console.pages.context import PageContext, choose_language
+from services.console.pages.errors import ForeignForm, SignInNeeded
 from services.console.pages.hidden_rows_question import HiddenRowsQuestion
 from services.console.pages.renderer import read_locale
 from services.console.people import Person

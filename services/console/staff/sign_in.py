@@ -16,8 +16,8 @@ from garant.client import SUPPORT, RequestRefused
 from garant.client.support.staff import END_STAFF_SESSION, PUT_STAFF_MEMBER
 from garant.client.tokens import TokenMissing
 from garant.time import DAY, MINUTE
-from services.console.access.browser_security import local_path
 from services.console.access.sign_in_errors import GroupsMissing, NoRole, SignInFailed
+from services.console.pages.browser_security import local_path
 from services.console.people import Person
 from services.console.staff.request import LANGUAGE_COOKIE, Console, RequestContext, StaffRequest
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from datetime import date
 
 from garant.errors import OperatorError
-from services.sla.audit.outage_import.plan import ObservedSpan
+from services.sla.audit.outage_import.spans import ObservedSpan
 from services.sla.audit.present_history import open_histories
 from services.sla.projections.measures.availability import SubscriptionView, target_periods
 from services.sla.projections.measures.failed_requests import apply_counts, counts_between

@@ -9,7 +9,7 @@ from garant import events
 from garant.time import Instant
 from services.sla.late_facts.rule import Candidate
 from services.sla.projections.measures.availability import SubscriptionView, target_periods
-from services.sla.projections.measures.credit_amounts import clip
+from services.sla.projections.measures.credit_amounts import clip, cut_out
 from services.sla.projections.measures.exclusions import ExclusionEvent
 from services.sla.projections.measures.spans import merge_overlaps
 from services.sla.projections.measures.subscriptions import SubscriptionHistory, is_active
@@ -19,11 +19,6 @@ from shared.terms.versions import TermsVersions
 
 Times = dict[str, list[tuple[int, int]]]
 """The spans (ms) in which a subscription had each target, in ascending order, by target."""
-
-
-def cut_out(spans: list[tuple[int, int]], start: int, end: int) -> list[tuple[int, int]]:
-    """The parts of `spans` outside [start, end)."""
-    return clip(spans, -NEVER, start) + clip(spans, end, NEVER)
 
 
 def extend_times(

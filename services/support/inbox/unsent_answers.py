@@ -13,7 +13,7 @@ from services.support.inbox.email_context import EmailContext
 from services.support.inbox.received_email import ReceivedEmail
 from services.support.inbox.staff_email import is_written_by_program, went_to_others
 from services.support.installation.profile.store import apply_profile
-from services.support.notifications.staff_alerts import email_staff
+from services.support.notifications.email_staff import email_staff
 from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails
 from services.support.tickets.ticket_events import get_ticket

@@ -15,13 +15,12 @@ from garant.email_address import InvalidAddress
 from garant.money import format_amount
 from garant.terms import ALL_WORDS_MOST
 from services.support.contacts.contacts import list_notified_contacts
-from services.support.email.sending.outbox import queue_email
+from services.support.email.sending.outbox import make_id, queue_email
 from services.support.email.writing.compose_email import AttachedFile, HeaderInjection
 from services.support.email.writing.render_email import render_email
 from services.support.email.writing.translations import email_locale
 from services.support.email.writing.write_email import vendor_values, write_email
 from services.support.installation.profile.store import apply_profile
-from services.support.notifications.pending_notifications import make_id
 from services.support.settings import SupportSettings
 from services.support.subscriptions.accepted_terms import local_zone
 from services.support.subscriptions.plans import read_subscription_names

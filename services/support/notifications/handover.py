@@ -10,8 +10,8 @@ from services.support.email.reading.own_addresses import is_our_mailbox
 from services.support.email.writing.translations import severity_names
 from services.support.installation.profile.store import apply_profile
 from services.support.notifications.customer_names import read_customer_names
+from services.support.notifications.email_staff import email_staff
 from services.support.notifications.recipients import list_ticket_staff
-from services.support.notifications.staff_alerts import email_staff
 from services.support.settings import SupportSettings
 from services.support.subscriptions.accepted_terms import local_zone, read_severity_words
 from services.support.tickets.ticket_commands import find_person

@@ -3,9 +3,7 @@ notification that becomes obsolete before then is cancelled."""
 
 from __future__ import annotations
 
-import re
 from collections.abc import Sequence
-from hashlib import sha256
 
 from sqlalchemy import Connection, select, update
 
@@ -13,12 +11,11 @@ from garant import events
 from garant.client.support.notifications import Kind, PendingNotification, State
 from garant.events.codec import encode
 from garant.time import MINUTE, Instant
-from services.support.email.sending.outbox import cancel_emails
+from services.support.email.sending.outbox import cancel_emails, make_id
 from services.support.tables import PENDING, counters, notifications, terms
 from services.support.tickets.apply_events import DeadlineEvent, ResolutionEvent, is_about_resolution
 from shared.database import Clock, insert_missing, upsert
 
-_PLAIN = re.compile(r"[A-Za-z0-9._:-]{1,60}")
 _RESOLUTION = "/resolution"
 
 NotifyingEvent = (
@@ -101,14 +98,6 @@ def handle_event(
             upsert(connection, terms, key | {"document": encode(event.terms).decode()})
         case events.TermsNoticeDue():
             notify("terms", make_id("terms", event.version, event.account), event)
-
-
-def make_id(*parts: object) -> str:
-    """Join the parts into an id. A part that is long or has unusual characters is hashed."""
-    texts = [str(part) for part in parts]
-    return "/".join(
-        text if _PLAIN.fullmatch(text) else "~" + sha256(text.encode()).hexdigest()[:32] for text in texts
-    )
 
 
 def _warning_id(kind: Kind, event: DeadlineEvent, due_at: int) -> str:

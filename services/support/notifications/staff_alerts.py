@@ -10,7 +10,6 @@ from msgspec.structs import replace
 from sqlalchemy import Connection, Row, select
 
 from garant.choices import Role
-from garant.client.support.contacts import Recipient
 from garant.client.support.notifications import AlertReceipt
 from garant.client.support.staff_alerts import (
     MAX_LISTED,
@@ -19,13 +18,9 @@ from garant.client.support.staff_alerts import (
     StaffAlert,
     UrgentTickets,
 )
-from services.support.email.reading.threads import ticket_ids_in
-from services.support.email.sending.outbox import queue_email
-from services.support.email.writing.render_email import render_email
-from services.support.email.writing.write_email import write_email
 from services.support.installation.profile.store import apply_profile
 from services.support.notifications.customer_names import read_customer_names
-from services.support.notifications.pending_notifications import make_id
+from services.support.notifications.email_staff import email_staff
 from services.support.notifications.recipients import list_alert_recipients
 from services.support.settings import SupportSettings
 from services.support.tables import (
@@ -36,16 +31,14 @@ from services.support.tables import (
     ticket_events,
     tickets,
 )
-from services.support.tickets.people.staff_emails import record_named_tickets
 from shared.alerts.kinds import parse_kinds
-from shared.alerts.wording import AlertText, alert_locale, describe_alert
+from shared.alerts.wording import alert_locale, describe_alert
 from shared.database import Clock, lock_name
 from shared.database.long_lists import select_in
 from shared.database.text_search import is_storable
 
 log = structlog.get_logger()
 
-_LONGEST_VALUE = 1_000
 _ROLES = {
     "target": Role.OPERATIONS,
     "outage": Role.OPERATIONS,
@@ -79,46 +72,6 @@ def queue_alert(
     else:
         ids = email_staff(connection, settings, alert.alert, about.type, text, clock, to=to)
     return AlertReceipt(state="queued" if to else "no recipient", emails=ids)
-
-
-def email_staff(
-    connection: Connection,
-    settings: SupportSettings,
-    alert: str,
-    kind: str,
-    text: AlertText,
-    clock: Clock,
-    contact: str | None = None,
-    to: Sequence[str] = (),
-    named: Sequence[Row[Any]] = (),
-    footer: Sequence[str] = (),
-) -> list[str]:
-    """Queue an email with `text` for each address in `to`, by default the recipients of alerts, and return
-    the emails' ids. An address gets only one email for each `alert` key.
-
-    `named` are the rows of the tickets that the text names; see `record_named_tickets` for the lock that the
-    caller needs. `footer` are the paragraphs at the end.
-    """
-    settings = apply_profile(connection, settings)
-    addresses = dict.fromkeys(one.lower() for one in to or list_alert_recipients(connection, settings))
-    language, locale = settings.staff_language, alert_locale(settings.staff_language)
-    values = {
-        "title": text.title,
-        "rows": list(text.rows),
-        "link_label": text.link_label + locale.text("colon"),
-        "url": settings.console_url and settings.console_url + text.path,
-        "footer": [locale.text("reply_is_internal"), *footer] if named else footer,
-    }
-    rendered = render_email("alert", language, values, _LONGEST_VALUE)
-    if ticket_ids_in(rendered.subject):  # with "[T-000017]", a reply could be passed on to that customer
-        rendered = replace(rendered, subject=rendered.subject.replace("[", "(").replace("]", ")"))
-    ids = [make_id("alert", alert, f"staff:{address}") for address in addresses]
-    for id, address in zip(ids, addresses, strict=True):
-        email = write_email(settings, "alert", id, Recipient(address, "", language), rendered, clock())
-        if queue_email(connection, id, "alert", email, contact=contact):
-            record_named_tickets(connection, id, rendered.subject, named)
-            log.info("alert.queued", email=id, type=kind)
-    return ids
 
 
 def list_told(connection: Connection, ticket_ids: Iterable[str]) -> list[Row[Any]]:

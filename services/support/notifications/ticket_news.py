@@ -19,9 +19,10 @@ from garant.time import DAY, SECOND
 from services.support.email.writing.translations import severity_names
 from services.support.installation.profile.store import apply_profile
 from services.support.notifications.customer_names import read_customer_names
+from services.support.notifications.email_staff import email_staff
 from services.support.notifications.news_wording import News, describe_news, sort_by_urgency
 from services.support.notifications.recipients import list_ticket_emails
-from services.support.notifications.staff_alerts import email_staff, list_told
+from services.support.notifications.staff_alerts import list_told
 from services.support.settings import SupportSettings
 from services.support.subscriptions.accepted_terms import local_zone, read_severity_words
 from services.support.tables import NEW_REPLY, counters, mailbox_connections, messages, ticket_events, tickets

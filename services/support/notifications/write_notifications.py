@@ -19,11 +19,11 @@ from garant.time import MINUTE, SECOND, Instant
 from services.support import metrics
 from services.support.contacts.contacts import list_notified_contacts
 from services.support.email.reading.parse_email import parse_email
-from services.support.email.sending.outbox import get_email
+from services.support.email.sending.outbox import get_email, make_id
 from services.support.installation.profile.store import apply_profile
 from services.support.notifications.customer_emails import queue_notice
 from services.support.notifications.customer_names import read_customer_names
-from services.support.notifications.pending_notifications import ObsoleteNotification, make_id, set_state
+from services.support.notifications.pending_notifications import ObsoleteNotification, set_state
 from services.support.notifications.quota_notices import QuotaUnsettled, settle_quota_notice
 from services.support.notifications.recipients import list_ticket_staff
 from services.support.notifications.template_values import deadline_values, quota_values, terms_values

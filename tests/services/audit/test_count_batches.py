@@ -12,7 +12,7 @@ from services.sla.audit.evidence.replay_file import make_evidence
 from services.sla.audit.explain.credit_proof import explain_from_checkpoints
 from services.sla.audit.explain.explanation import explain_credit
 from services.sla.audit.outage_import.batches import divide_into_batches
-from services.sla.audit.outage_import.plan import ObservedSpan
+from services.sla.audit.outage_import.spans import ObservedSpan
 from services.sla.checkpoints import store
 from services.sla.checkpoints.credit_revisions import replay_records
 from services.sla.checkpoints.writer import update_checkpoints

@@ -20,9 +20,7 @@ from garant.client.billing.portal import (
 from services.console.portal.customer_request import CustomerRequest
 from services.console.portal.pages.lists import After, read_list, read_settlements, read_with_account
 from services.console.portal.pages.month import read_own_month
-from services.console.screens.credits.credit import name_entry
-from services.console.screens.credits.explanation import add_explanation
-from services.console.screens.credits.screen import address_of
+from services.console.screens.credits.explanation import add_explanation, address_of, name_entry
 from services.sla.audit.explain.quick_explanation import MODULES
 from services.sla.audit.worker_processes import prepare_processes
 from shared.web.refusals import ignore_refusal

@@ -20,9 +20,7 @@ from garant.client.billing.credits import (
     WITHDRAW_DECLINES,
     ClaimResponse,
     CreditRecordResponse,
-    LedgerEntryResponse,
 )
-from garant.client.billing.portal import OwnEntry
 from garant.client.billing.transfers import LEFT_BEHIND, RETRY_TRANSFERS
 from garant.client.status.account_month import GET_ACCOUNT_MONTH, AccountMonth
 from garant.client.status.locations import LIST_UNCONFIRMED_OUTAGES
@@ -31,9 +29,14 @@ from garant.time import parse_instant
 from services.console.background.evidence_files import EvidenceFiles, evidence_download
 from services.console.screens.credits.claim import read_claim, send_claim
 from services.console.screens.credits.customer_page import link_address
-from services.console.screens.credits.explanation import add_explanation, read_last_revision
+from services.console.screens.credits.explanation import (
+    add_explanation,
+    address_of,
+    name_entry,
+    read_last_revision,
+)
 from services.console.screens.credits.gaps import describe_gaps
-from services.console.screens.credits.screen import SCREEN, address_of, read_reason, release_credit
+from services.console.screens.credits.screen import SCREEN, read_reason, release_credit
 from services.console.staff.request import RequestContext, StaffRequest
 from shared.calendar import day_start, local_date
 from shared.terms.credit_periods import limit_document_dates, period_dates
@@ -155,31 +158,6 @@ def _history(record: CreditRecordResponse) -> list[CreditStep]:
         if one.accepted
     ]
     return sorted(lines, key=lambda line: line.at)
-
-
-def name_entry(entry: LedgerEntryResponse | OwnEntry) -> str:
-    """Returns the kind of step, such as "lowered", under which a credit's history shows a ledger entry."""
-    is_less = entry.amount.startswith("-")
-    if entry.kind == "credit" and (entry.revision or 0) > 1:
-        return "lowered" if is_less else "conditions" if entry.amount == "0.00" else "raised"
-    if entry.is_offset:
-        return "offset" if is_less else "excess_offset"
-    if entry.kind == "settlement" and entry.document:
-        return (
-            "deducted_elsewhere"
-            if is_less
-            else "redated"
-            if entry.amount == "0.00"
-            else "taken_back_elsewhere"
-        )
-    if entry.kind == "deduction":
-        return "deduction" if is_less else "taken_back"
-    if entry.decline_reason is not None:
-        return "declined" if is_less else "decline_lowered" if entry.decline_reason else "reinstated"
-    if entry.kind == "write-off":
-        written_off = "declined" if isinstance(entry, LedgerEntryResponse) and entry.author else "written_off"
-        return written_off if is_less else "write_off_reversed"
-    return "undone" if entry.undo_reason else entry.kind
 
 
 @SCREEN.post("/{credit:path}/claim", Role.BILLING)

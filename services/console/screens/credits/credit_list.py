@@ -18,7 +18,8 @@ from garant.client.billing.credits import (
 from garant.money import format_amount, parse_amount
 from services.console.pages.paging import cut_page
 from services.console.screens.credits.claim import read_claim, send_claim
-from services.console.screens.credits.screen import SCREEN, address_of, read_reason
+from services.console.screens.credits.explanation import address_of
+from services.console.screens.credits.screen import SCREEN, read_reason
 from services.console.staff.request import RequestContext, StaffRequest
 from services.console.staff.screen import Match
 from services.sla.audit.explain.quick_explanation import MODULES

@@ -8,12 +8,16 @@ from datetime import date
 from decimal import Decimal
 from fractions import Fraction
 from typing import Any, Protocol
+from urllib.parse import quote
 
 import msgspec
 from msgspec import Struct
 
-from garant.client.billing.credits import CreditRecordResponse
-from garant.client.billing.portal import OwnCreditRecord
+from garant.client.billing.credits import (
+    CreditRecordResponse,
+    LedgerEntryResponse,
+)
+from garant.client.billing.portal import OwnCreditRecord, OwnEntry
 from garant.client.status.account_month import AccountMonth
 from garant.events import Credit, TargetStateChanged
 from garant.events.billing import GoodwillRevision
@@ -291,3 +295,33 @@ def add_explanation(
         "timeline": task.found and draw_timeline(request, task.found),
         "more": f"{path.removesuffix('/explanation')}/explanation?after={task.step}",
     }
+
+
+def address_of(credit: str) -> str:
+    """The URL path of a credit's page. Slashes and colons in the id are left unescaped, for readability."""
+    return f"/credits/{quote(credit, safe='/:')}"
+
+
+def name_entry(entry: LedgerEntryResponse | OwnEntry) -> str:
+    """Returns the kind of step, such as "lowered", under which a credit's history shows a ledger entry."""
+    is_less = entry.amount.startswith("-")
+    if entry.kind == "credit" and (entry.revision or 0) > 1:
+        return "lowered" if is_less else "conditions" if entry.amount == "0.00" else "raised"
+    if entry.is_offset:
+        return "offset" if is_less else "excess_offset"
+    if entry.kind == "settlement" and entry.document:
+        return (
+            "deducted_elsewhere"
+            if is_less
+            else "redated"
+            if entry.amount == "0.00"
+            else "taken_back_elsewhere"
+        )
+    if entry.kind == "deduction":
+        return "deduction" if is_less else "taken_back"
+    if entry.decline_reason is not None:
+        return "declined" if is_less else "decline_lowered" if entry.decline_reason else "reinstated"
+    if entry.kind == "write-off":
+        written_off = "declined" if isinstance(entry, LedgerEntryResponse) and entry.author else "written_off"
+        return written_off if is_less else "write_off_reversed"
+    return "undone" if entry.undo_reason else entry.kind

@@ -12,7 +12,7 @@ from garant.errors import OperatorError
 from garant.time import format_instant
 from services.console.staff.request import RequestContext
 from services.sla.audit.monitoring_gaps import find_gaps
-from services.sla.audit.outage_import.plan import ObservedSpan
+from services.sla.audit.outage_import.spans import ObservedSpan
 from shared.calendar import local_date
 from shared.terms.credit_periods import period_dates
 

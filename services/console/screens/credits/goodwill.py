@@ -13,7 +13,8 @@ from garant.client.billing.credits import GIVE_GOODWILL, WITHDRAW_GOODWILL
 from garant.time import format_instant, parse_instant
 from services.console.pages.forms import local_moment
 from services.console.pages.renderer import read_locale
-from services.console.screens.credits.screen import SCREEN, address_of, read_reason
+from services.console.screens.credits.explanation import address_of
+from services.console.screens.credits.screen import SCREEN, read_reason
 from services.console.staff.request import RequestContext, StaffRequest
 
 

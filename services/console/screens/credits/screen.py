@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from urllib.parse import quote
-
 from garant.client.billing.credits import RELEASE_CREDIT
 from services.console.pages.forms import Form
 from services.console.staff.request import RequestContext
@@ -11,11 +9,6 @@ from services.console.staff.screen import Screen
 from shared.terms.credit_periods import split_credit_id
 
 SCREEN = Screen("credits", position=5, shortcut="r")
-
-
-def address_of(credit: str) -> str:
-    """The URL path of a credit's page. Slashes and colons in the id are left unescaped, for readability."""
-    return f"/credits/{quote(credit, safe='/:')}"
 
 
 def read_reason(form: Form, name: str, *, required: bool = True) -> str:

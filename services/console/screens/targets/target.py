@@ -33,8 +33,8 @@ from services.console.screens.targets.outage_summary import summarize_outage
 from services.console.screens.targets.screen import SCREEN, address_of, describe_result, grey_out_old
 from services.console.staff.request import RequestContext, StaffRequest
 from services.sla.audit.credit_preview import CreditPreview
-from services.sla.audit.outage_import.plan import ObservedSpan
 from services.sla.audit.outage_import.run import digest_of, preview_correction
+from services.sla.audit.outage_import.spans import ObservedSpan
 from shared.web.refusals import ignore_refusal
 
 _CORRECT_TO: tuple[State, ...] = ("up", "down", "unmeasured")

@@ -9,7 +9,7 @@ from fastapi.responses import Response
 from garant.choices import Role
 from garant.client.support.inbox import LIST_MESSAGES
 from garant.client.support.outbox import GET_SENT_EMAIL, GIVE_UP_EMAIL, RESEND_EMAIL
-from services.console.access.errors import SignInNeeded
+from services.console.pages.errors import SignInNeeded
 from services.console.pages.forms import name_choices
 from services.console.pages.paging import cut_page
 from services.console.screens.tickets.attachments import PICTURES

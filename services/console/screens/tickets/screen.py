@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from garant.time import MINUTE
-from services.console.access.errors import SignInNeeded
+from services.console.pages.errors import SignInNeeded
 from services.console.staff.request import RequestContext
 from services.console.staff.screen import Screen
 

@@ -22,7 +22,7 @@ from garant.client.support.tickets import (
     Ticket,
 )
 from garant.client.tokens import TokenMissing
-from services.console.access.errors import SignInNeeded
+from services.console.pages.errors import SignInNeeded
 from services.console.screens.tickets.screen import SCREEN, read_customer
 from services.console.screens.tickets.ticket import explain_no_change, show, ticket_address
 from services.console.staff.request import RequestContext, StaffRequest

@@ -22,8 +22,8 @@ from services.sla.audit.evidence.account_history import AccountHistory, Line, St
 from services.sla.audit.evidence.account_lines import plans_by_version
 from services.sla.audit.evidence.edge_states import EdgeStates
 from services.sla.late_facts.facts import ProbeWatch
-from services.sla.late_facts.service_times import cut_out, extend_times
-from services.sla.projections.measures.credit_amounts import clip
+from services.sla.late_facts.service_times import extend_times
+from services.sla.projections.measures.credit_amounts import clip, cut_out
 from services.sla.projections.measures.exclusions import ExclusionEvent
 from services.sla.projections.measures.spans import merge_overlaps
 from services.sla.projections.measures.subscriptions import SubscriptionHistory

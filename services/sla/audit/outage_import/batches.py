@@ -11,7 +11,7 @@ from collections.abc import Iterable, Sequence
 from msgspec.structs import replace
 
 from garant.events import DowntimeCorrected, ImportBatch
-from services.sla.audit.outage_import.plan import ObservedSpan
+from services.sla.audit.outage_import.spans import ObservedSpan
 from services.sla.projections.engine.held_corrections import HeldCorrections
 
 

@@ -13,8 +13,8 @@ from msgspec.structs import replace
 
 from garant.events import State
 from garant.time import DAY, HOUR, MINUTE
-from services.sla.audit.outage_import.plan import ObservedSpan
 from services.sla.audit.outage_import.problems import Problem
+from services.sla.audit.outage_import.spans import ObservedSpan
 
 _RETRY_MS = 10 * MINUTE
 """In any log, a second "down" row within this time confirms the first and is not a new outage."""

@@ -15,8 +15,8 @@ from typing import Literal
 from msgspec import Struct
 from msgspec.structs import replace
 
-from garant.events import ImportBatch, State
 from garant.time import DAY, HOUR
+from services.sla.audit.outage_import.spans import ObservedSpan
 from services.sla.figures.present_timelines import REPORT_OVERDUE_MS
 from services.sla.projections.measures.spans import merge_overlaps
 from services.sla.projections.measures.timeline import NEVER, Timeline, TimelineState, spans_between
@@ -27,17 +27,6 @@ CorrectionKey = tuple[str, int, int, int]
 """Identifies a correction by its target, start, end, and the time at which it was made."""
 _LONG_MS = 3 * DAY
 _STATES = {TimelineState.UP: "up", TimelineState.DOWN: "down"}
-
-
-class ObservedSpan(Struct, frozen=True):
-    """A target's state during a span, as the former monitor saw it. "unmeasured" spans are not imported."""
-
-    target: str
-    starts_at: int
-    ends_at: int
-    state: State
-    reason: str = ""
-    batch: ImportBatch | None = None
 
 
 class KeptSpan(Struct, frozen=True):

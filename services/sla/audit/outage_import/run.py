@@ -18,7 +18,8 @@ from garant.time import DAY, Instant, format_instant, parse_instant
 from services.sla.audit.credit_holds import mark_held, wait_for_subscriptions
 from services.sla.audit.credit_preview import CreditPreview, preview_on
 from services.sla.audit.outage_import.batches import divide_into_batches
-from services.sla.audit.outage_import.plan import CorrectionKey, ImportPlan, ObservedSpan, plan_import
+from services.sla.audit.outage_import.plan import CorrectionKey, ImportPlan, plan_import
+from services.sla.audit.outage_import.spans import ObservedSpan
 from services.sla.audit.present_history import open_histories
 from services.sla.projections.measures.timeline import Timeline
 from services.sla.runtime.journal import KafkaJournal, has_reached_rules

@@ -17,8 +17,8 @@ from msgspec.structs import astuple
 from garant.text import blank_unprintable
 from garant.time import FIRST_YEAR, LAST_YEAR, format_instant
 from services.sla.audit.outage_import.entries import Entry, join_entries
-from services.sla.audit.outage_import.plan import ObservedSpan
 from services.sla.audit.outage_import.problems import MESSAGES, ImportRefused, Problem
+from services.sla.audit.outage_import.spans import ObservedSpan
 from services.sla.audit.outage_import.statuspage_json import (
     StatuspageIncident,
     find_listing_date,

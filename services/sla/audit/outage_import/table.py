@@ -24,8 +24,8 @@ from services.sla.audit.outage_import.incidents import (
     find_misleading_headers,
     lists_incidents,
 )
-from services.sla.audit.outage_import.plan import ObservedSpan
 from services.sla.audit.outage_import.problems import ImportRefused, Problem
+from services.sla.audit.outage_import.spans import ObservedSpan
 from services.sla.audit.outage_import.statuspage import read_statuspage
 from services.sla.audit.outage_import.statuspage_json import is_json
 from services.sla.audit.outage_import.targets import KnownTargets

@@ -18,7 +18,11 @@ from garant.terms import BUILT_IN, CreditTerms, Exact
 from garant.time import DAY
 from services.sla.projections.measures.availability import SubscriptionView
 from services.sla.projections.measures.spans import by_date
-from services.sla.projections.measures.subscriptions import daily_rate, days_in_service, term_days
+from services.sla.projections.measures.subscriptions import (
+    daily_rate,
+    days_in_service,
+    term_days,
+)
 from services.sla.projections.measures.timeline import NEVER
 from shared import calendar
 from shared.terms.versions import TermsVersion
@@ -169,3 +173,8 @@ def credit_amount(
 def no_credit(terms: str) -> CreditAmount:
     """Returns an amount of 0, for a credit that was not earned or has to be withdrawn."""
     return CreditAmount(Amount(0), terms, {"rule": "none", "exact": "0"})
+
+
+def cut_out(spans: list[tuple[int, int]], start: int, end: int) -> list[tuple[int, int]]:
+    """The parts of `spans` outside [start, end)."""
+    return clip(spans, -NEVER, start) + clip(spans, end, NEVER)

@@ -6,7 +6,9 @@ by the email's unique return address (VERP), which only the recipient's mail ser
 
 from __future__ import annotations
 
+import re
 from collections.abc import Collection, Sequence
+from hashlib import sha256
 from typing import Any
 
 from sqlalchemy import ColumnElement, Connection, Row, select, update
@@ -206,3 +208,14 @@ def list_emails(
         query = query.where(_columns.account == account)
     rows = connection.execute(query.order_by(_columns.created_at.desc(), _columns.id.desc()).limit(limit))
     return [ListedEmail.model_validate(row, from_attributes=True) for row in rows]
+
+
+_PLAIN = re.compile(r"[A-Za-z0-9._:-]{1,60}")
+
+
+def make_id(*parts: object) -> str:
+    """Join the parts into an id. A part that is long or has unusual characters is hashed."""
+    texts = [str(part) for part in parts]
+    return "/".join(
+        text if _PLAIN.fullmatch(text) else "~" + sha256(text.encode()).hexdigest()[:32] for text in texts
+    )

@@ -16,8 +16,9 @@ from garant.terms import Exact
 from garant.time import DAY, HOUR, MINUTE
 from services.sla.audit.credit_preview import preview_partition
 from services.sla.audit.outage_import.batches import divide_into_batches
-from services.sla.audit.outage_import.plan import KeptSpan, ObservedSpan, plan_import
+from services.sla.audit.outage_import.plan import KeptSpan, plan_import
 from services.sla.audit.outage_import.run import correction_event
+from services.sla.audit.outage_import.spans import ObservedSpan
 from services.sla.projections.measures.subscriptions import all_targets
 from services.status.pages.feeds import _subjects
 from services.status.subscribers.announcements import find_announcements
