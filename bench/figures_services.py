@@ -26,19 +26,19 @@ from garant import events
 from garant.client import STATUS, SUPPORT
 from garant.events.codec import decode_event, encode, encode_entry
 from garant.time import DAY, HOUR, MINUTE, Instant
+from services.audit.budgets.api import account_budget_routes, budget_routes
+from services.audit.budgets.budget_book import BudgetBook
+from services.audit.figures.api import account_routes, late_fact_routes
+from services.audit.replay.replica import JournalReplica
+from services.audit.reports.api import report_routes
+from services.audit.reports.report_store import ReportStore
 from services.billing.api import build_api as build_billing
 from services.billing.settings import BillingSettings
 from services.billing.statements.api import statement_routes
 from services.billing.statements.sources import Sources
 from services.billing.tables import subscription_events
 from services.sla.app import target_states
-from services.sla.figures.budget_book import BudgetBook
-from services.sla.figures.replica import JournalReplica
-from services.sla.figures.report_store import ReportStore
 from services.status.api import build_api as build_status
-from services.status.figures.account_api import account_routes, late_fact_routes
-from services.status.figures.budget_api import account_budget_routes, budget_routes
-from services.status.figures.report_api import report_routes
 from services.status.history.projection import PageProjection
 from services.status.publishing.event_publisher import EventPublisher
 from services.status.settings import DATABASE

@@ -8,8 +8,8 @@ from collections.abc import Iterable, Iterator, Sequence
 from garant.events import Credit, DecodedEntry, DowntimeCorrected, EventRejected
 from garant.events.codec import decode_entry_with_event
 from garant.money import format_amount
-from services.sla.audit.evidence.results import Results, apply_entry
-from services.sla.audit.format_values import format_local_time
+from services.audit.evidence.results import Results, apply_entry
+from services.audit.figures.format_values import format_local_time
 from services.sla.projections.engine.sla_projection import SlaProjection
 
 _CORRECTED, _IMPORTED = "Corrected by a person", "Imported from a former monitor"

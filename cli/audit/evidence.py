@@ -17,7 +17,7 @@ from garant.client.status.evidence import GET_EVIDENCE, wait_for_evidence
 from garant.client.tokens import TokenMissing
 from garant.events.codec import decode_credit, encode
 from garant.time import Instant, format_instant
-from services.sla.audit.evidence.replay_file import Evidence, make_evidence
+from services.audit.evidence.replay_file import Evidence, make_evidence
 from shared.locales.plurals import plural
 from shared.runtime import logs
 

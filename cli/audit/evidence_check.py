@@ -17,11 +17,11 @@ from garant.client.status.late_facts import LateFact
 from garant.errors import OperatorError
 from garant.events.codec import encode
 from garant.money import Amount, format_amount
-from services.sla.audit.evidence.comparison import compare_files, describe_figure, find_revised
-from services.sla.audit.evidence.other_versions import explain_by_versions
-from services.sla.audit.evidence.signed_files import SignedFile, read_signed_file
-from services.sla.audit.format_values import describe_excluded, format_local_time
-from services.sla.figures.excluded_downtime import ExcludedDowntime, find_excluded
+from services.audit.evidence.comparison import compare_files, describe_figure, find_revised
+from services.audit.evidence.other_versions import explain_by_versions
+from services.audit.evidence.signed_files import SignedFile, read_signed_file
+from services.audit.figures.excluded_downtime import ExcludedDowntime, find_excluded
+from services.audit.figures.format_values import describe_excluded, format_local_time
 from services.sla.projections.measures.availability import SubscriptionView
 from shared.calendar import tzdata_version
 from shared.security.signatures import BadSignature, read_public_keys

@@ -19,9 +19,9 @@ from garant.client import BILLING
 from garant.client.billing.credits import GET_CREDIT, CreditRecordResponse
 from garant.errors import OperatorError
 from garant.events.codec import encode
-from services.sla.audit.explain.credit_proof import prove_credit
-from services.sla.audit.explain.explanation import Explanation
-from services.sla.audit.explain.probe_evidence import ConfirmedChange, ReadArchive, find_evidence
+from services.audit.explanations.credit_proof import prove_credit
+from services.audit.explanations.explanation import Explanation
+from services.audit.explanations.probe_evidence import ConfirmedChange, ReadArchive, find_evidence
 from shared.terms.credit_periods import split_credit_id
 
 _WIDTH = 100

@@ -10,10 +10,10 @@ import click
 from aiokafka.errors import KafkaError
 from kafka.errors import KafkaError as BlockingKafkaError
 
+from cli.audit.journal_repair import AddedEntry, apply_repair, plan_repair
 from cli.local.find_broker import connect_kafka
 from garant.errors import OperatorError
 from garant.events.codec import encode
-from services.sla.audit.journal_repair import AddedEntry, apply_repair, plan_repair
 from services.sla.checkpoints.writer import update_checkpoints
 from services.sla.projections.engine.sla_projection import JournalCorrupted
 from services.sla.runtime.journal_writer import now_ms

@@ -10,7 +10,7 @@ import click
 from garant.client.status.late_facts import LateFact
 from garant.text import blank_unprintable
 from garant.time import SECOND
-from services.sla.audit.format_values import format_local_time
+from services.audit.figures.format_values import format_local_time
 
 HEADING = "Recorded late, or not by the probes"
 

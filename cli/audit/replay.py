@@ -285,7 +285,7 @@ def _replay_journal(
 ) -> None:
     # A file is replayed without a Kafka client, other processes and logs.
     from cli.audit.open_journal import open_journal
-    from services.sla.audit.partition_replay import new_history, replay_partitions
+    from services.audit.replay.partition_replay import new_history, replay_partitions
     from services.sla.runtime.journal import KafkaJournal
     from shared.runtime import logs
 

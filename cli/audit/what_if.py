@@ -26,7 +26,7 @@ from cli.terminal.output import print_json
 from garant.errors import OperatorError
 from garant.events import TermsPublishedV3
 from garant.money import format_amount
-from services.sla.audit.terms_comparison import (
+from services.audit.what_if.terms_comparison import (
     OPTIONAL_FIGURES,
     Comparison,
     Figures,

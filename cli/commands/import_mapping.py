@@ -9,12 +9,12 @@ from functools import partial
 import click
 
 from garant.client import BILLING, STATUS
-from shared.customer_import.columns import CHOICE_COLUMNS, FIELDS
-from shared.customer_import.findings import finding
-from shared.customer_import.mapping import ColumnsUnclear, SheetColumns
-from shared.customer_import.remembered import fetch_options
-from shared.customer_import.sheet import Sheet, SheetOptions, read_mapped_sheet
-from shared.customer_import.targets import has_targets
+from shared.imports.customers.columns import CHOICE_COLUMNS, FIELDS
+from shared.imports.customers.findings import finding
+from shared.imports.customers.mapping import ColumnsUnclear, SheetColumns
+from shared.imports.customers.remembered import fetch_options
+from shared.imports.customers.sheet import Sheet, SheetOptions, read_mapped_sheet
+from shared.imports.customers.targets import has_targets
 from shared.terms.plan_names import sells_plans
 from shared.user_input.dates import DateOrder
 from shared.user_input.errors import TableUnreadable

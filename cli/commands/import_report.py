@@ -13,11 +13,11 @@ from rich.progress import Progress as ProgressBar
 
 from cli.terminal.output import one_line, print_json
 from garant.client import SUPPORT
-from shared.customer_import.columns import ADDRESS_COLUMNS
-from shared.customer_import.findings import Finding
-from shared.customer_import.report import PlannedInvoice, Report, RowResult, sum_totals
-from shared.customer_import.run_import import Progress
-from shared.customer_import.sla_preview import add_sla_preview
+from shared.imports.customers.columns import ADDRESS_COLUMNS
+from shared.imports.customers.findings import Finding
+from shared.imports.customers.report import PlannedInvoice, Report, RowResult, sum_totals
+from shared.imports.customers.run_import import Progress
+from shared.imports.customers.sla_preview import add_sla_preview
 
 _HEADINGS = {
     "due": "Issued automatically, within a day",
@@ -107,7 +107,7 @@ def _print_invoices(invoices: Sequence[PlannedInvoice]) -> None:
 def print_preview(report: Report, *, as_json: bool) -> None:
     """Prints a preview with the resulting credits. In JSON, the credits are null if Kafka cannot be read."""
     from cli.outages import credit_report  # these load the projections
-    from services.sla.audit.credit_preview import CreditPreview
+    from services.audit.previews.credit_preview import CreditPreview
 
     preview = credit_report.try_preview(report.events) if report.events else CreditPreview()
     if preview is not None:

@@ -20,7 +20,7 @@ from garant.client.status.subscribers import (
 )
 from garant.client.support.notifications import LIST_PAUSED_ADDRESSES, RESUME_ADDRESS
 from garant.errors import OperatorError
-from shared.customer_import.gone_contacts import find_gone_contacts
+from shared.imports.customers.gone_contacts import find_gone_contacts
 
 app = click.Group(help="List, remove, export and import the status page's subscribers.")
 

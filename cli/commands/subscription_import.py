@@ -16,7 +16,7 @@ from cli.terminal.output import note_encoding, print_json
 from cli.terminal.typed_values import CURRENCY, DATE
 from garant.client import BILLING, STATUS, SUPPORT
 from garant.client.billing.imports import GET_WAITING_SUMMARY
-from shared.customer_import.columns import Confirmation
+from shared.imports.customers.columns import Confirmation
 from shared.user_input.sheets.hidden_rows import HiddenRows
 
 
@@ -125,7 +125,7 @@ def import_subscriptions(
     """
     from cli.commands import import_report  # only this command needs these
     from cli.commands.import_mapping import read_with_mapping
-    from shared.customer_import.run_import import ImportChoices, Services, apply_import, preview_import
+    from shared.imports.customers.run_import import ImportChoices, Services, apply_import, preview_import
     from shared.user_input.errors import TableUnreadable
     from shared.user_input.sheets.tables import MAX_TABLE_BYTES
 

@@ -466,7 +466,7 @@ def correct_downtime(target: str, author: str, dry_run: bool, yes: bool, **corre
     was right but does not count, use `garant target exclude`.
     """
     from cli.outages.review import review_correction
-    from services.sla.audit.outage_import.spans import ObservedSpan
+    from shared.imports.outages.spans import ObservedSpan
 
     warn_of_unmonitored([target])
     STATUS.call(GET_TARGET, target)  # fail for an unknown target before asking for confirmation
@@ -534,7 +534,7 @@ def _review_exclusion(
     """Previews an exclusion: prints its warnings, who will see its cause, and the credits that change.
     Returns whether to go on. An empty `body` means a withdrawal."""
     from cli.outages.review import review_correction
-    from services.sla.audit.outage_import.run import exclusion_event
+    from services.status.registry.outage_import.run import exclusion_event
 
     asked = body | {"dry_run": True}
     one, target = send(body=asked | {"with_credits": False}), STATUS.call(GET_TARGET, name)

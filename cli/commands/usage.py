@@ -60,7 +60,10 @@ def import_usage(
     subscriptions also needs a product. If any row is refused, nothing is imported. FILE may be - for standard
     input.
     """
-    from shared.customer_import.usage_sheet import preview_usage, send_usage  # only this command needs these
+    from shared.imports.customers.usage_sheet import (  # only this command needs these
+        preview_usage,
+        send_usage,
+    )
     from shared.user_input.errors import TableUnreadable
     from shared.user_input.sheets.tables import MAX_TABLE_BYTES
 

@@ -22,11 +22,11 @@ from cli.archive.snapshots import FOLDER
 from cli.archive.storage import Storage
 from cli.archive.write_archive import HISTORY, Report
 from cli.audit.checks.published_changes import read_changes
+from cli.audit.missing_entries import MissingEntry, compare_inputs
 from cli.format1.converted_history import ConvertedHistory
 from garant.events import ClockAdvanced, Source
 from garant.events.codec import Undecodable, decode_entry, decode_probe_event, encode
 from garant.events.origin import Origin
-from services.sla.audit.missing_entries import MissingEntry, compare_inputs
 from services.sla.projections.states.state_codec import STATE_VERSION, encode_states
 from services.sla.projections.states.uptime_projection import apply_probe_event
 from services.sla.runtime.journal_entries import CLOCK_ADVANCED, NewEntry, encode_record

@@ -53,10 +53,10 @@ def import_outages(
     outages. Garant's own measurements and manual corrections are kept. If interrupted, run it again.
     """
     from cli.outages.review import print_notes, review_and_import
-    from services.sla.audit.outage_import.problems import Problem
-    from services.sla.audit.outage_import.statuspage_json import is_json
-    from services.sla.audit.outage_import.table import read_outages
-    from services.sla.audit.outage_import.targets import read_known_targets
+    from shared.imports.outages.problems import Problem
+    from shared.imports.outages.statuspage_json import is_json
+    from shared.imports.outages.table import read_outages
+    from shared.imports.outages.targets import read_known_targets
     from shared.locales.durations import format_downtime
     from shared.user_input.sheets.tables import MAX_TABLE_BYTES
 

@@ -19,8 +19,8 @@ from garant.errors import OperatorError
 from garant.events import Event
 from garant.home import home_folder
 from garant.money import format_amount
-from services.sla.audit.credit_holds import mark_held
-from services.sla.audit.credit_preview import CreditChange, CreditPreview, preview_credits
+from services.audit.previews.credit_holds import mark_held
+from services.audit.previews.credit_preview import CreditChange, CreditPreview, preview_credits
 from shared.kafka.wait import wait_for_broker
 from shared.settings import KafkaSettings
 

@@ -39,7 +39,7 @@ def import_options[Command: Callable[..., Any]](command: Command) -> Command:
 
 def check_zone(zone: str) -> str | None:
     """Returns the name of the time zone given as --zone, or None if it is empty. Raises BadParameter."""
-    from services.sla.audit.outage_import.period import read_zone
+    from shared.imports.outages.period import read_zone
 
     return read_option("--zone", read_zone, zone) if zone else None
 
@@ -47,7 +47,7 @@ def check_zone(zone: str) -> str | None:
 def read_period(observed_from: str, observed_until: str, zone: str) -> tuple[int, int]:
     """Returns the observed period as (start, end) in ms. Without a `zone`, dates are in the time zone of the
     terms. Raises BadParameter."""
-    from services.sla.audit.outage_import.period import read_period_end
+    from shared.imports.outages.period import read_period_end
     from shared.terms.zone import ask_working_zone
     from shared.user_input.dates import read_moment
 

@@ -22,10 +22,10 @@ from services.probe.configuration.configured_targets import read_target
 from services.probe.configuration.prometheus import PrometheusLocation
 from services.probe.prometheus.client import QueryFailed
 from services.probe.prometheus.history import TargetHistory
-from services.sla.audit.outage_import.problems import ImportRefused
-from services.sla.audit.outage_import.spans import ObservedSpan
-from services.sla.audit.outage_import.targets import read_known_targets
 from services.sla.projections.states.state_confirmation import Effects, StateChange, TargetStatus, apply_slot
+from shared.imports.outages.problems import ImportRefused
+from shared.imports.outages.spans import ObservedSpan
+from shared.imports.outages.targets import read_known_targets
 
 
 def choose_source(configuration: Configuration, location: str | None) -> PrometheusLocation:

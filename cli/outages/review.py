@@ -16,17 +16,17 @@ from garant.client.status.targets import ExclusionResponse
 from garant.errors import OperatorError
 from garant.events import Event
 from garant.time import DAY, format_instant
-from services.sla.audit.outage_import.plan import ImportPlan, TargetPlan
-from services.sla.audit.outage_import.problems import ImportRefused, Problem
-from services.sla.audit.outage_import.run import (
+from services.status.registry.outage_import.plan import ImportPlan, TargetPlan
+from services.status.registry.outage_import.run import (
     ImportPreview,
     preview_correction,
     preview_import,
     publish_import,
 )
-from services.sla.audit.outage_import.spans import ObservedSpan
-from services.sla.audit.outage_import.targets import KnownTargets, read_known_targets
 from shared.clock import wall_clock
+from shared.imports.outages.problems import ImportRefused, Problem
+from shared.imports.outages.spans import ObservedSpan
+from shared.imports.outages.targets import KnownTargets, read_known_targets
 from shared.locales.durations import format_duration
 from shared.runtime import logs
 

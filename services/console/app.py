@@ -22,6 +22,8 @@ from starlette.middleware.gzip import GZipMiddleware
 
 from garant.client import RequestRefused, ServiceAway
 from garant.client.tokens import TokenMissing
+from services.audit.explanations.quick_explanation import MODULES
+from services.audit.replay.worker_processes import prepare_processes
 from services.console.access.browser_security import BrowserSecurity
 from services.console.access.errors import RoleMissing
 from services.console.access.sessions import Sessions
@@ -41,8 +43,6 @@ from services.console.staff.palette import search_screens
 from services.console.staff.request import LANGUAGE_COOKIE, Console, RequestContext, StaffRequest
 from services.console.staff.screen import find_screens
 from services.console.staff.sign_in import sign_in_routes
-from services.sla.audit.explain.quick_explanation import MODULES
-from services.sla.audit.worker_processes import prepare_processes
 from shared.clock import Clock, wall_clock
 from shared.runtime.demonstration import read_step
 from shared.runtime.metrics import register_process_metrics

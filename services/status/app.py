@@ -20,22 +20,22 @@ from sqlalchemy.exc import DBAPIError, OperationalError
 from starlette.types import ASGIApp
 
 from garant.errors import OperatorError, Unavailable
-from services.sla.figures.budget_book import BudgetBook
-from services.sla.figures.replica import JournalReplica
-from services.sla.figures.report_store import ReportStore
+from services.audit.budgets.api import account_budget_routes, budget_routes, keep_budgets
+from services.audit.budgets.budget_book import BudgetBook
+from services.audit.evidence.api import evidence_routes, portal_evidence_routes
+from services.audit.evidence.builder import EvidenceBuilder
+from services.audit.figures.api import account_routes, consequence_routes, late_fact_routes
+from services.audit.figures.expected_api import expected_credit_routes
+from services.audit.replay.follow_journal import follow_journal
+from services.audit.replay.replica import JournalReplica
+from services.audit.reports.api import keep_report_ready, report_routes
+from services.audit.reports.report_store import ReportStore
 from services.status.alerts.alert_api import alert_routes
 from services.status.alerts.alert_delivery import deliver_alerts
 from services.status.alerts.alert_dispatch import AlertDispatcher
 from services.status.api import build_api, only_when
 from services.status.conditions.jobs import ConditionRounds
-from services.status.evidence.builder import EvidenceBuilder
-from services.status.evidence.file_api import evidence_routes, portal_evidence_routes
 from services.status.evidence.signer import Signer
-from services.status.figures.account_api import account_routes, consequence_routes, late_fact_routes
-from services.status.figures.budget_api import account_budget_routes, budget_routes, keep_budgets
-from services.status.figures.expected_api import expected_credit_routes
-from services.status.figures.follow_journal import follow_journal
-from services.status.figures.report_api import keep_report_ready, report_routes
 from services.status.gauges import keep_gauges
 from services.status.history.activity import record_published
 from services.status.history.consumer import EventConsumer

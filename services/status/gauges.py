@@ -13,8 +13,8 @@ from prometheus_client import Gauge
 
 from garant.client.status.targets import Condition
 from garant.errors import Unavailable
-from services.sla.figures.budget_book import BudgetBook
-from services.sla.figures.budgets import BudgetGroup
+from services.audit.budgets.budget_book import BudgetBook
+from services.audit.budgets.budgets import BudgetGroup
 from services.sla.projections.measures.timeline import NEVER
 from services.status import metrics
 from services.status.history.consumer import EventConsumer

@@ -236,10 +236,10 @@ _REPLAYING = (f"{module(PROJECTIONS)}.", "services.sla.runtime.journal.", "servi
 MAY_IMPORT = {
     "services.status": (
         *_REPLAYING,  # it builds the evidence that it signs
-        *("services.sla.figures.", "services.sla.late_facts."),
+        *("services.audit.figures.", "services.sla.late_facts."),
         *("services.sla.runtime.sla_snapshots.", "services.sla.runtime.state_store."),
         *("services.sla.checkpoints.memory.", "services.sla.checkpoints.saved_facts."),
-        "services.sla.runtime.credit_copies.",
+        "services.sla.projections.measures.credit_copies.",
     ),
     "services.console": _REPLAYING,
 }

@@ -160,7 +160,7 @@ USES = {
     ),
 }
 STANDARD_LIBRARY = {
-    "services/sla/audit/worker_processes.py": {"_forkserver", "_resource_tracker", "_stop"},
+    "services/audit/replay/worker_processes.py": {"_forkserver", "_resource_tracker", "_stop"},
 }
 """Python cannot be pinned; tests/services/audit stops real helper processes."""
 

@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 from pydantic import TypeAdapter
 
 from garant.time import parse_instant
-from services.sla.audit.format_values import format_local_time
+from services.audit.figures.format_values import format_local_time
 from services.support.email.writing.translations import email_locale
 from shared import calendar
 from shared.settings import ZoneName

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from cli.archive.topic_source import TopicSource
 from cli.audit.checks.findings import Difference, Findings
-from services.sla.audit.missing_entries import MissingEntry, UnexpectedEntry, compare_inputs
+from cli.audit.missing_entries import MissingEntry, UnexpectedEntry, compare_inputs
 from shared.locales.plurals import counted
 from shared.topics import JOURNAL, Topic
 

@@ -29,8 +29,8 @@ from cli.audit.checks.uptime_replay import UptimeReplay
 from garant.events import ProbeResults, TargetDeclared, TargetsObserved, TargetStateChanged
 from garant.events.codec import Undecodable, decode_probe_event, encode
 from garant.time import DAY, format_instant, plausible_instant
-from services.sla.audit.partition_replay import useful_processes
-from services.sla.audit.worker_processes import run_tasks
+from services.audit.replay.partition_replay import useful_processes
+from services.audit.replay.worker_processes import run_tasks
 from services.sla.projections.states.quorum import QuorumPolicy
 from services.sla.projections.states.state_codec import STATE_VERSION, decode_states
 from services.sla.projections.states.uptime_projection import UptimeEvent

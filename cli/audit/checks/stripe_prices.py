@@ -17,8 +17,8 @@ from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.subscriptions.state import Subscription
 from services.billing.transfers.connectors.stripe.settings import StripeSettings
 from shared.calendar import local_date
-from shared.customer_import.report import RowResult
 from shared.database import Clock, read_transaction
+from shared.imports.customers.report import RowResult
 from shared.locales.plurals import counted
 
 _SLA_COLUMNS = ("price", "plan", "deployment", "targets", "ends_on")

@@ -32,8 +32,8 @@ from garant.events.billing import GOODWILL
 from garant.events.codec import Undecodable, decode_credit, decode_emitted_event, encode
 from garant.events.restatements import encode_without_digest
 from garant.money import Amount, format_amount
+from services.audit.replay.partition_replay import Replayed, new_history, replay_partitions
 from services.billing.tables import ledger_entries, positions, quarantine
-from services.sla.audit.partition_replay import Replayed, new_history, replay_partitions
 from services.sla.checkpoints.check import CheckedCheckpoints
 from services.sla.projections.engine.history import History
 from services.sla.runtime.journal import Journal

@@ -10,8 +10,8 @@ from garant.client.billing.customers import Customer
 from services.billing.customers.parties import iso_country
 from services.billing.imports.row_plan import RowPlan, warn
 from services.billing.invoices.documents.printable import PRINTED_AS, find_transliterated
-from shared.customer_import.findings import finding
-from shared.customer_import.report import Change
+from shared.imports.customers.findings import finding
+from shared.imports.customers.report import Change
 from shared.locales.mistakes import summarize_mistake, word_in_english
 from shared.user_input.countries import check_real_country, list_missing_parts
 from shared.user_input.postal_codes import fits_country, infer_country

@@ -17,7 +17,7 @@ from garant.client.billing.customers import Customer
 from garant.money import format_amount, parse_amount
 from services.billing.subscriptions.plans import match_plan
 from services.billing.subscriptions.state import Subscription
-from shared.customer_import.columns import ADDRESS_COLUMNS
+from shared.imports.customers.columns import ADDRESS_COLUMNS
 from shared.requests.billing.imports import ImportRow
 from shared.terms.plans import is_own_plan
 

@@ -28,8 +28,8 @@ from services.billing.subscriptions.region import check_terms_come_first, read_r
 from services.billing.subscriptions.state import Subscription, apply_event
 from services.billing.tables import ERASURES
 from shared.calendar import term_of
-from shared.customer_import.findings import MESSAGES, finding
-from shared.customer_import.report import Change, Price, RowResult
+from shared.imports.customers.findings import MESSAGES, finding
+from shared.imports.customers.report import Change, Price, RowResult
 from shared.requests.billing.imports import ImportRow
 from shared.requests.billing.subscriptions import PricedSubscription
 from shared.terms.plans import is_own_plan

@@ -32,9 +32,9 @@ from services.billing.subscriptions.state import Subscription, Term
 from services.billing.subscriptions.store import find_held_subscriptions, read_subscriptions
 from services.billing.tables import invoices, subscriptions
 from shared.calendar import local_date
-from shared.customer_import.report import InvoiceState, PlannedInvoice
 from shared.database import Clock
 from shared.database.long_lists import MAX_IN_QUERY
+from shared.imports.customers.report import InvoiceState, PlannedInvoice
 from shared.requests.billing.imports import ImportRow
 
 

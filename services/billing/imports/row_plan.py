@@ -8,8 +8,8 @@ from msgspec import Struct
 
 from garant.events import SubscriptionEvent
 from services.billing.subscriptions.state import Subscription, apply_event
-from shared.customer_import.findings import finding
-from shared.customer_import.report import RowResult
+from shared.imports.customers.findings import finding
+from shared.imports.customers.report import RowResult
 from shared.requests.billing.imports import ImportRow
 
 

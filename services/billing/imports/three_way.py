@@ -10,7 +10,7 @@ from collections.abc import Iterable, Mapping
 from typing import Literal, NamedTuple, Protocol
 
 from services.billing.imports.cells import Cell, GarantValue, Key, leave_alone
-from shared.customer_import.findings import Finding, finding
+from shared.imports.customers.findings import Finding, finding
 from shared.requests.billing.imports import ImportRow
 
 type Verdict = Literal["agree", "apply", "retry", "leave", "keep", "ask"]

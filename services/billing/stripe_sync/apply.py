@@ -27,10 +27,10 @@ from services.billing.subscriptions.state import Subscription
 from services.billing.subscriptions.store import read_subscriptions
 from services.billing.tables import BRANDS, customers, stripe_subscriptions, subscriptions
 from shared.calendar import local_date
-from shared.customer_import.findings import finding
-from shared.customer_import.report import Change
 from shared.database import Clock, lock_names
 from shared.database.long_lists import MAX_IN_QUERY
+from shared.imports.customers.findings import finding
+from shared.imports.customers.report import Change
 from shared.requests.billing.imports import ImportedContact, ImportRow
 
 

@@ -25,7 +25,7 @@ from services.billing.stripe_sync.history import History, Phase, list_phases, ph
 from services.billing.subscriptions.plans import list_plans, match_plan
 from services.billing.subscriptions.state import Subscription, apply_event
 from shared.calendar import local_date
-from shared.customer_import.report import Change, RowResult
+from shared.imports.customers.report import Change, RowResult
 from shared.terms.plans import is_own_plan
 from shared.terms.versions import TermsVersions
 

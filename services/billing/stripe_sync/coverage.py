@@ -18,7 +18,7 @@ from garant.events.subscriptions import MAX_PRICE
 from garant.money import Amount, round_half_up
 from services.billing.stripe_sync.history import Charge, Phase
 from services.billing.transfers.connectors.stripe.amounts import from_stripe
-from shared.customer_import.findings import finding
+from shared.imports.customers.findings import finding
 from shared.user_input.errors import UnreadableValue
 from shared.user_input.numbers import read_amount
 from shared.user_input.words import read_choice

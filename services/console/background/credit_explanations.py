@@ -9,7 +9,7 @@ from __future__ import annotations
 from functools import partial
 from time import monotonic
 
-from services.sla.audit.explain.quick_explanation import ExplainedCredit, explain_progressively
+from services.audit.explanations.quick_explanation import ExplainedCredit, explain_progressively
 from shared.runtime.background_tasks import BackgroundTask, BackgroundTasks
 from shared.settings import KafkaSettings
 

@@ -16,7 +16,7 @@ from garant.client.endpoint import Endpoint
 from garant.client.status.evidence import GET_EVIDENCE, SignedEvidence, wait_for_evidence
 from garant.client.tokens import TokenMissing
 from garant.time import Instant, format_instant
-from services.sla.audit.evidence.replay_file import MEDIA_TYPE, Evidence, fetch_evidence
+from services.audit.evidence.replay_file import MEDIA_TYPE, Evidence, fetch_evidence
 from shared.runtime.background_tasks import BackgroundTask, BackgroundTasks
 from shared.settings import KafkaSettings
 

@@ -7,8 +7,8 @@ from collections.abc import Callable
 from functools import partial
 
 from garant.client import ServiceClient
-from services.sla.audit.outage_import.plan import ImportPlan
-from services.sla.audit.outage_import.run import ImportPreview, publish_import
+from services.status.registry.outage_import.plan import ImportPlan
+from services.status.registry.outage_import.run import ImportPreview, publish_import
 from shared.runtime.background_tasks import BackgroundTask, BackgroundTasks
 
 _KEPT_MOST = 100

@@ -18,6 +18,8 @@ from starlette.middleware.gzip import GZipMiddleware
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from garant.client.status.evidence import GET_OWN_EVIDENCE
+from services.audit.explanations.quick_explanation import MODULES
+from services.audit.replay.worker_processes import prepare_processes
 from services.console.background.credit_explanations import CreditExplanations
 from services.console.background.evidence_files import EvidenceFiles
 from services.console.pages.assets import Assets
@@ -27,8 +29,6 @@ from services.console.portal import credit_links, pages, sign_in
 from services.console.portal.customer_request import LANGUAGE_COOKIE, CustomerContext, Portal, read_customer
 from services.console.portal.error_pages import add_error_pages
 from services.console.portal.settings import PortalSettings
-from services.sla.audit.explain.quick_explanation import MODULES
-from services.sla.audit.worker_processes import prepare_processes
 from shared.clock import Clock, wall_clock
 from shared.runtime.demonstration import read_step
 from shared.runtime.metrics import register_process_metrics

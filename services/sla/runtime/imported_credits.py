@@ -20,6 +20,7 @@ from garant.time import parse_instant
 from services.sla.projections.engine.credits import update_credits
 from services.sla.projections.engine.history import History
 from services.sla.projections.measures.availability import SubscriptionView
+from services.sla.projections.measures.credit_copies import copy_credits
 from services.sla.projections.measures.credit_keys import (
     CreditKey,
     granted_like,
@@ -28,7 +29,6 @@ from services.sla.projections.measures.credit_keys import (
 )
 from services.sla.projections.measures.subscriptions import all_targets
 from services.sla.projections.measures.timeline import NEVER, Timeline
-from services.sla.runtime.credit_copies import copy_credits
 from shared.calendar import day_start
 from shared.terms.credit_periods import read_period
 

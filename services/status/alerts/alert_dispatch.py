@@ -22,8 +22,8 @@ from garant.client.billing.portal import GET_OWN_ACCOUNT
 from garant.client.support.staff_alerts import AlertSubject, StaffAlert
 from garant.client.tokens import TokenMissing
 from garant.errors import Unavailable
-from services.sla.figures.budget_book import BudgetBook
-from services.sla.figures.replica import JournalReplica
+from services.audit.budgets.budget_book import BudgetBook
+from services.audit.replay.replica import JournalReplica
 from services.status.alert_state.checkpoints import (
     Checkpoints,
     Finding,

@@ -14,11 +14,11 @@ from heapq import nsmallest
 
 from garant.client.support.staff_alerts import MAX_LISTED, AlertedBudget, BudgetsUsed, CreditSum
 from garant.time import DAY, MINUTE
-from services.sla.figures.budget_book import BudgetBook
-from services.sla.figures.budget_prices import Payer
-from services.sla.figures.budgets import BudgetGroup, TimeBudget
-from services.sla.figures.measured_outages import MeasuredOutage
-from services.sla.figures.replica import JournalReplica
+from services.audit.budgets.budget_book import BudgetBook
+from services.audit.budgets.budget_prices import Payer
+from services.audit.budgets.budgets import BudgetGroup, TimeBudget
+from services.audit.figures.measured_outages import MeasuredOutage
+from services.audit.replay.replica import JournalReplica
 from services.sla.projections.measures.credit_amounts import clip, total_ms
 from services.status.alert_state.checkpoints import (
     BudgetAlerted,

@@ -6,8 +6,8 @@ from collections.abc import Collection
 
 from garant.client.support.staff_alerts import Dependents
 from garant.errors import Unavailable
-from services.sla.figures.budget_book import BudgetBook
-from services.sla.figures.replica import JournalReplica
+from services.audit.budgets.budget_book import BudgetBook
+from services.audit.replay.replica import JournalReplica
 from services.status.incidents.customers import find_affected
 
 

@@ -13,9 +13,9 @@ from msgspec import Struct
 from garant.client.support.staff_alerts import MAX_LISTED, AlertedOutage, OutagesNearCredit
 from garant.terms import PerDay
 from garant.time import MINUTE
-from services.sla.figures.budget_book import BudgetBook
-from services.sla.figures.budget_prices import Payer
-from services.sla.figures.budgets import BudgetGroup, TimeBudget
+from services.audit.budgets.budget_book import BudgetBook
+from services.audit.budgets.budget_prices import Payer
+from services.audit.budgets.budgets import BudgetGroup, TimeBudget
 from services.sla.projections.measures.credit_amounts import total_ms
 from services.status.alert_state.checkpoints import Checkpoints, Finding, Reached, checkpoint_of, first_start
 from services.status.alerts.budget_alerts import sum_credits

@@ -8,8 +8,8 @@ from collections.abc import Iterator, Sequence
 from msgspec import Struct
 
 from garant.events import Evidence
-from services.sla.figures.measured_outages import MeasuredOutage, maintenance_spans
-from services.sla.figures.present_timelines import REPORT_OVERDUE_MS
+from services.audit.figures.measured_outages import MeasuredOutage, maintenance_spans
+from services.audit.figures.present_timelines import REPORT_OVERDUE_MS
 from services.sla.projections.measures.timeline import Timeline
 from services.status.alert_state.checkpoints import (
     STALE_MS,

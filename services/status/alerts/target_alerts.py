@@ -19,7 +19,7 @@ from garant.client.support.staff_alerts import (
     FailedCheck,
     TargetsChanged,
 )
-from services.sla.figures.measured_outages import AFTER_MAINTENANCE_MS, MeasuredOutage
+from services.audit.figures.measured_outages import AFTER_MAINTENANCE_MS, MeasuredOutage
 from services.status.alert_state.checkpoints import Checkpoints, Finding, TargetAlerted, checkpoint_of
 from services.status.alert_state.pacing import SETTLED_MS, down_sort, is_third_outage
 from services.status.alerts.recent_outages import TargetOutages

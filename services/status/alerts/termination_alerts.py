@@ -7,14 +7,14 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from garant.client.billing.credits import CreditReviews
 from garant.client.support.staff_alerts import MAX_LISTED, AlertedRight, TerminationRightsGained
 from garant.events import EmittedEvent, MonthClosed
-from services.sla.figures.consequences import recent_months, termination_right
-from services.sla.figures.replica import JournalReplica
+from services.audit.figures.consequences import recent_months, termination_right
+from services.audit.figures.under_review import mark_review, without_doubts
+from services.audit.replay.replica import JournalReplica
 from services.sla.projections.engine.history import History
 from services.sla.projections.measures.availability import SubscriptionView
 from services.sla.projections.measures.credit_keys import granted_credits
 from services.status.alert_state.checkpoints import Checkpoints, Finding, Reached
 from services.status.unconfirmed.downtime import ReportedSpan
-from services.status.unconfirmed.reviews import mark_review, without_doubts
 
 
 class TerminationWatch:

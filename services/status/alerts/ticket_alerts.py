@@ -7,8 +7,8 @@ from collections.abc import Iterator, Mapping
 from functools import partial
 
 from garant.client.support.staff_alerts import MAX_LISTED, AlertedTicket, UrgentTickets
-from services.sla.figures.replica import JournalReplica
-from services.sla.figures.responses import promised_due_at
+from services.audit.figures.responses import promised_due_at
+from services.audit.replay.replica import JournalReplica
 from services.status.alert_state.checkpoints import (
     STALE_MS,
     Checkpoints,

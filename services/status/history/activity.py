@@ -12,7 +12,6 @@ from typing import Any
 
 from sqlalchemy import Connection, Engine, delete
 
-from services.status.history.topic_follower import Records, TopicFollower, TopicReplaced
 from services.status.publishing.event_publisher import STATUS_SOURCE
 from services.status.runtime.cancellation import heed_cancellation
 from services.status.tables import activity, counters, metadata, positions
@@ -20,6 +19,7 @@ from shared.activity.published import find_published
 from shared.database import Clock, insert_missing, read_transaction, upsert_all, write_transaction
 from shared.database.consumer_offsets import advance_offsets, read_offsets
 from shared.database.outbox_restore import read_counter
+from shared.kafka.topic_follower import Records, TopicFollower, TopicReplaced
 from shared.restore.notes import note_restored
 from shared.settings import KafkaSettings
 from shared.topics import TERMS_EVENTS, UPTIME_CHANGES

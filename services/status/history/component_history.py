@@ -15,7 +15,7 @@ from msgspec.structs import replace
 
 from garant.client.status.targets import Condition
 from garant.time import MINUTE
-from services.sla.figures.measured_outages import MeasuredOutage, list_outages
+from services.audit.figures.measured_outages import MeasuredOutage, list_outages
 from services.sla.projections.measures.availability import (
     DOWN_STATES,
     Span,

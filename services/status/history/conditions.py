@@ -11,7 +11,7 @@ from collections.abc import Iterator, Sequence
 from hashlib import sha256
 
 from garant.client.status.targets import Condition
-from services.sla.figures.measured_outages import MeasuredOutage, combine_outages
+from services.audit.figures.measured_outages import MeasuredOutage, combine_outages
 from services.sla.projections.measures.availability import (
     Availability,
     Span,

@@ -25,13 +25,13 @@ from garant.events.codec import decode_event
 from services.status import metrics
 from services.status.history.projection import PageProjection, ProjectionState, UnusableRecord
 from services.status.history.snapshot import encode_snapshot
-from services.status.history.topic_follower import Records, TopicFollower, TopicReplaced
 from services.status.publishing.event_publisher import until_applied
 from services.status.runtime.cancellation import heed_cancellation
 from services.status.terms.plans_in_use import note_subscription
 from shared.clock import Clock
 from shared.kafka.permissions import explain_error
 from shared.kafka.publish import MAX_EVENT_BYTES
+from shared.kafka.topic_follower import Records, TopicFollower, TopicReplaced
 from shared.kafka.topic_reader import KafkaRecord, open_consumer
 from shared.security.private_files import write_atomically
 from shared.settings import KafkaSettings

@@ -14,7 +14,7 @@ from datetime import date
 from msgspec.structs import replace
 
 from garant.terms import Terms, Tiers, UptimeTerms
-from services.sla.figures.present_timelines import staying_up
+from services.audit.figures.present_timelines import staying_up
 from services.sla.projections.engine.findings import count_outages
 from services.sla.projections.measures.availability import (
     DOWN_STATES,

@@ -18,7 +18,7 @@ from msgspec.structs import replace
 from garant.errors import Unavailable
 from garant.events.codec import encode_state, state_decoder
 from garant.events.terms_forms import LATEST_FORM
-from services.sla.figures.replica import JournalReplica
+from services.audit.replay.replica import JournalReplica
 from services.sla.projections.measures.timeline import Timeline
 from services.status.history.projection import PageProjection, ProjectionState
 from services.status.site.config import PageConfig

@@ -23,7 +23,7 @@ from garant.events import (
     TargetStateChanged,
 )
 from garant.time import HOUR
-from services.sla.figures.measured_outages import AFTER_MAINTENANCE_MS
+from services.audit.figures.measured_outages import AFTER_MAINTENANCE_MS
 from services.sla.projections.measures.exclusions import ExclusionEvent, check_exclusion, record_exclusion
 from services.sla.projections.measures.failed_requests import add_count, check_count
 from services.sla.projections.measures.timeline import (

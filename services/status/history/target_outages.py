@@ -10,8 +10,8 @@ from msgspec.structs import replace
 
 from garant.client.status.maintenance import Phase
 from garant.time import HOUR, MINUTE
-from services.sla.figures.measured_outages import MeasuredOutage, list_outages, maintenance_spans
-from services.sla.figures.present_timelines import lasting_until
+from services.audit.figures.measured_outages import MeasuredOutage, list_outages, maintenance_spans
+from services.audit.figures.present_timelines import lasting_until
 from services.sla.projections.measures.timeline import NEVER
 from services.status.history.target_history import TargetHistory
 from services.status.site.model import MaintenanceWindow

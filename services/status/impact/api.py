@@ -13,7 +13,7 @@ from sqlalchemy import Engine
 from garant.client.status.incidents import AffectedCustomer, CreditShare, IncidentImpact, IncidentOutage
 from garant.errors import Unavailable
 from garant.time import parse_instant
-from services.sla.figures.replica import JournalReplica
+from services.audit.replay.replica import JournalReplica
 from services.status.history.projection import PageProjection
 from services.status.impact.cost import CostCache
 from services.status.impact.outages import find_outages

@@ -12,8 +12,8 @@ from msgspec.structs import asdict
 from garant.client.status.incidents import CreditShare, IncidentOutage
 from garant.events import DowntimeCorrected, TargetStateChanged
 from garant.time import Instant, parse_instant
-from services.sla.figures.replica import JournalReplica
-from services.status.targets.credit_preview import preview_credits
+from services.audit.previews.on_replica import preview_credits
+from services.audit.replay.replica import JournalReplica
 from shared.clock import Clock
 
 _REST_FACTOR = 10

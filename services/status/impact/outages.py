@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterable, Iterator
 
 from garant.client.status.incidents import IncidentOutage
 from garant.time import DAY
-from services.sla.figures.present_timelines import lasting_until
+from services.audit.figures.present_timelines import lasting_until
 from services.sla.projections.measures.timeline import TimelineState, spans_between
 from services.status.history.projection import PageProjection
 from services.status.incidents.customers import incident_targets

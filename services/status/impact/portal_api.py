@@ -16,7 +16,7 @@ from garant.client.status.maintenance import Phase
 from garant.client.status.own_incidents import OwnIncident, OwnIncidents, OwnMaintenance
 from garant.errors import NotFound, Unavailable
 from garant.time import MINUTE, parse_instant
-from services.sla.figures.replica import JournalReplica
+from services.audit.replay.replica import JournalReplica
 from services.sla.projections.measures.subscriptions import all_targets
 from services.sla.projections.measures.timeline import NEVER
 from services.status.history.maintenance import NO_TEXT, find_announced, planned_maintenance

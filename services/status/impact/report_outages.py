@@ -11,8 +11,8 @@ from garant.choices import LANGUAGES
 from garant.client.support.outages import PUT_OUTAGES, TicketIncident
 from garant.errors import Unavailable
 from garant.time import DAY, MINUTE, SECOND
-from services.sla.figures.measured_outages import maintenance_spans
-from services.sla.figures.replica import JournalReplica
+from services.audit.figures.measured_outages import maintenance_spans
+from services.audit.replay.replica import JournalReplica
 from services.sla.projections.measures.credit_amounts import clip, subtract
 from services.sla.projections.measures.timeline import NEVER
 from services.status.history.projection import PageProjection, ProjectionState

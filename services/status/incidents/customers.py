@@ -7,7 +7,7 @@ from datetime import date, timedelta
 
 from msgspec import Struct
 
-from services.sla.figures.replica import JournalReplica
+from services.audit.replay.replica import JournalReplica
 from services.sla.projections.measures.subscriptions import SubscriptionHistory, is_active
 from services.status.site.config import PageConfig
 from services.status.site.model import Incident, Scope

@@ -16,7 +16,8 @@ from garant.client.status.maintenance import MaintenanceCost, MaintenanceRespons
 from garant.errors import Conflict, InvalidRequest, NotFound
 from garant.events import MaintenanceAnnounced, MaintenanceCancelled
 from garant.time import MINUTE, Instant
-from services.sla.figures.replica import JournalReplica
+from services.audit.previews.on_replica import preview_credits
+from services.audit.replay.replica import JournalReplica
 from services.sla.projections.measures.spans import merge_overlaps
 from services.sla.projections.measures.timeline import PlannedMaintenance
 from services.status.history.maintenance import NO_TEXT
@@ -29,7 +30,6 @@ from services.status.site.api import describe_components
 from services.status.site.model import MaintenanceText, MaintenanceWindow, Scope
 from services.status.site.scope import complete_maintenance
 from services.status.subscribers.posts import find_audience
-from services.status.targets.credit_preview import preview_credits
 from services.status.writing.text_watcher import TextWatcher
 from shared.database import Clock, read_transaction, write_transaction
 from shared.requests.status.fields import InstantText

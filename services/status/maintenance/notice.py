@@ -12,7 +12,7 @@ from sqlalchemy import Engine, Row
 
 from garant.events import MaintenanceAnnounced
 from garant.terms import Maintenance
-from services.sla.audit.credit_preview import ComingOutage
+from services.audit.previews.credit_preview import ComingOutage
 from services.sla.projections.measures.credit_amounts import clip, cut_out, total_ms
 from services.sla.projections.measures.spans import merge_overlaps
 from services.sla.projections.measures.timeline import (

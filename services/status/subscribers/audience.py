@@ -15,7 +15,7 @@ from sqlalchemy import Engine, select
 from garant.client.status.audience import Audience, UnreachableCustomer
 from garant.client.support.notifications import PREVIEW_CUSTOMER_NOTIFICATIONS
 from garant.errors import Unavailable
-from services.sla.figures.replica import JournalReplica
+from services.audit.replay.replica import JournalReplica
 from services.status.incidents.customers import incident_targets
 from services.status.incidents.store import check_components, find_incident
 from services.status.site.config import PageConfig

@@ -15,7 +15,7 @@ from msgspec.structs import replace
 from sqlalchemy import Connection, func, select
 
 from garant.choices import LANGUAGES, Language
-from services.sla.figures.replica import JournalReplica
+from services.audit.replay.replica import JournalReplica
 from services.status.incidents.customers import affected_targets, find_affected
 from services.status.site.config import PageConfig
 from services.status.site.model import Incident, MaintenanceWindow, PostedUpdate, Site, Texts

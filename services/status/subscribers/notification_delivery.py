@@ -29,7 +29,7 @@ from garant.client.support.notifications import (
 )
 from garant.errors import Unavailable
 from garant.time import DAY, MINUTE, SECOND, Instant
-from services.sla.figures.replica import JournalReplica
+from services.audit.replay.replica import JournalReplica
 from services.status import metrics
 from services.status.site.model import Texts
 from services.status.subscribers.customer_posts import CUSTOMERS, CustomerPost, find_customers, name_own_parts

@@ -14,15 +14,15 @@ from garant.errors import Conflict, InvalidRequest, NotFound
 from garant.events import DowntimeExcluded, ExclusionWithdrawn
 from garant.terms import Terms
 from garant.time import DAY, HOUR, MINUTE, Instant
-from services.sla.figures.present_timelines import lasting_until
-from services.sla.figures.replica import JournalReplica
+from services.audit.figures.present_timelines import lasting_until
+from services.audit.previews.on_replica import preview_credits
+from services.audit.replay.replica import JournalReplica
 from services.sla.projections.measures.exclusions import ExclusionEvent
 from services.sla.projections.measures.subscriptions import all_targets
 from services.sla.projections.measures.timeline import Exclusion, Timeline, TimelineState, spans_between
 from services.status.history.conditions import public_id
 from services.status.history.projection import PageProjection, ProjectionState
 from services.status.publishing.event_publisher import EventPublisher, confirm_applied
-from services.status.targets.credit_preview import preview_credits
 from services.status.targets.routes import describe_exclusion, request_author
 from services.status.targets.target_view import TargetViews
 from shared.calendar import local_date

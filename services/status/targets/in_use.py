@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from garant.errors import Conflict
-from services.sla.figures.replica import JournalReplica
+from services.audit.replay.replica import JournalReplica
 from shared.calendar import local_date
 
 _PATIENCE_S = 5.0

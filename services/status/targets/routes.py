@@ -32,10 +32,10 @@ from garant.time import MINUTE, Instant, format_instant
 from services.sla.projections.measures.timeline import Exclusion
 from services.status.history.projection import PageProjection
 from services.status.publishing.event_publisher import EventPublisher, confirm_applied, until_applied
+from services.status.registry.outage_import.api import import_routes
 from services.status.site.config import new_id
 from services.status.site.model import Figure, Month
 from services.status.targets.checks import check_timeouts, describe_checks, merge_checks
-from services.status.targets.import_routes import import_routes
 from services.status.targets.latest_results import LatestResults, Results
 from services.status.targets.reference_hosts import reference_routes
 from services.status.targets.target_locations import kafka_locations

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from garant.client.status.targets import Condition
 from garant.events import Check, TargetConfigured, TargetDeclared
 from garant.time import DAY, MINUTE, SECOND
-from services.sla.figures.measured_outages import MeasuredOutage
+from services.audit.figures.measured_outages import MeasuredOutage
 from services.status import metrics
 from services.status.history.component_history import (
     ComponentHistory,

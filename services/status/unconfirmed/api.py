@@ -11,10 +11,10 @@ from sqlalchemy.exc import DBAPIError
 from garant.client.status.locations import CreditCheck, UnconfirmedOutage
 from garant.errors import Unavailable
 from garant.time import format_instant
-from services.sla.figures.replica import JournalReplica
+from services.audit.figures.unconfirmed_credits import rest_on_monitors
+from services.audit.replay.replica import JournalReplica
 from services.sla.projections.measures.subscriptions import all_targets
 from services.status.history.consumer import EventConsumer
-from services.status.unconfirmed.credits import rest_on_monitors
 from services.status.unconfirmed.downtime import ReportedSpan
 from services.status.unconfirmed.watch import MonitorWatch
 from shared.clock import Clock

@@ -20,7 +20,7 @@ from sqlalchemy import Engine, Row, delete, select, update
 from garant.client.conditions import ConditionCase
 from garant.client.status.locations import Disagreement
 from garant.time import DAY, HOUR, MINUTE, SECOND
-from services.sla.figures.present_timelines import REPORT_OVERDUE_MS
+from services.audit.figures.present_timelines import REPORT_OVERDUE_MS
 from services.sla.projections.measures.maintenance import excluded_time
 from services.sla.projections.measures.timeline import TimelineCorrection, TimelineState, spans_between
 from services.status.history.projection import PageProjection, ProjectionState

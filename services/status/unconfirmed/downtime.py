@@ -9,7 +9,7 @@ from operator import attrgetter, itemgetter
 from typing import NamedTuple
 
 from garant.time import HOUR
-from services.sla.figures.present_timelines import lasting_until
+from services.audit.figures.present_timelines import lasting_until
 from services.sla.projections.measures.credit_amounts import clip
 from services.sla.projections.measures.exclusions import excused_time
 from services.sla.projections.measures.spans import merge_overlaps, overlay

@@ -8,7 +8,7 @@ from pydantic import Field, StringConstraints, field_validator, model_validator
 
 from garant.choices import Language, Term
 from garant.client.fields import Id
-from shared.customer_import.columns import ADDRESS_COLUMNS, FIELDS, Confirmation
+from shared.imports.customers.columns import ADDRESS_COLUMNS, FIELDS, Confirmation
 from shared.requests.billing.fields import Day, Money, PlanName, ProductName, Targets
 from shared.requests.request_body import RequestBody
 from shared.web.api import AnyId, Text

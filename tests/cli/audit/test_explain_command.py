@@ -27,7 +27,7 @@ from garant.events import (
 )
 from garant.events.codec import encode
 from garant.time import MINUTE, Instant, parse_instant
-from services.sla.audit.explain.probe_evidence import MAX_FAILURES, ConfirmedChange, Vote, find_evidence
+from services.audit.explanations.probe_evidence import MAX_FAILURES, ConfirmedChange, Vote, find_evidence
 from services.sla.checkpoints.credit_revisions import JournalledEvent
 from shared.kafka.blocking_reader import Record, read_topic
 from shared.kafka.publish import publish_events

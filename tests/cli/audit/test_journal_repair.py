@@ -11,12 +11,12 @@ from click.testing import CliRunner
 from msgspec.structs import replace
 
 from cli.audit.journal import repair
+from cli.audit.journal_repair import apply_repair, plan_repair
+from cli.audit.missing_entries import compare_inputs
 from garant.events import RequestsCounted, UsageCharged, WorkLogged
 from garant.events.codec import encode
 from garant.money import Amount
 from garant.time import HOUR, Instant
-from services.sla.audit.journal_repair import apply_repair, plan_repair
-from services.sla.audit.missing_entries import compare_inputs
 from services.sla.projections.engine.history import History
 from services.sla.projections.engine.sla_projection import SlaProjection
 from services.sla.runtime.journal_writer import now_ms

@@ -15,8 +15,8 @@ from cli.audit.snapshot_proof import SnapshotContradicted
 from cli.main import app
 from garant.events import CreditGranted
 from garant.replay import replay_journal
-from services.sla.audit.explain.explanation import explain_credit
-from services.sla.audit.explain.quick_explanation import explain_from_snapshot, explain_progressively
+from services.audit.explanations.explanation import explain_credit
+from services.audit.explanations.quick_explanation import explain_from_snapshot, explain_progressively
 from services.sla.checkpoints.credit_revisions import find_revisions, replay_credit
 from shared.settings import KafkaSettings
 from shared.topics import JOURNAL, TOPIC_OF

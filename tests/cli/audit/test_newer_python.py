@@ -20,6 +20,7 @@ from garant.errors import Conflict
 from garant.events import SubscriptionChanged
 from garant.events.codec import decode_credit, decode_emitted_event, decode_entry, encode, encode_entry
 from garant.money import Amount, format_amount
+from services.audit.explanations.quick_explanation import explain_progressively
 from services.billing.credits.balances import compute_balances
 from services.billing.credits.events import record_use
 from services.billing.credits.holds.release import list_held_credits
@@ -29,7 +30,6 @@ from services.billing.credits.limits import CreditLimits
 from services.billing.credits.quarantine import list_quarantined
 from services.billing.restore.database import BILLING_DATABASE, book_lost_credits
 from services.billing.tables import closed_months, credit_events, unbooked_events
-from services.sla.audit.explain.quick_explanation import explain_progressively
 from services.sla.runtime.newer_python import acceptance_may_differ, find_divergence
 from services.sla.runtime.state_store import StateStore
 from shared.database import read_transaction, write_transaction

@@ -17,10 +17,10 @@ from garant.events import TargetObserved, TargetStateChanged
 from garant.events.codec import decode_credit, decode_event
 from garant.money import format_amount
 from garant.time import DAY, MINUTE, parse_instant
-from services.sla.audit.credit_preview import preview_credits
-from services.sla.audit.outage_import.targets import read_known_targets
+from services.audit.previews.credit_preview import preview_credits
 from services.sla.runtime.journal import has_reached_rules
 from services.sla.runtime.journal_entries import RULES as RULES_HEADER
+from shared.imports.outages.targets import read_known_targets
 from shared.kafka.blocking_reader import Record, read_topic
 from shared.kafka.cloudevents import IMPORTED
 from shared.topics import CREDITS, UPTIME_CHANGES
@@ -168,7 +168,7 @@ def test_a_failure_while_the_snapshot_is_read_does_not_stand_in_the_way_of_a_cor
     def fail(*_):
         raise KafkaConnectionError
 
-    monkeypatch.setattr("services.sla.audit.present_history.restore_history", fail)
+    monkeypatch.setattr("services.audit.replay.present_history.restore_history", fail)
     with pytest.raises(OperatorError, match="cannot be read"):  # a correction goes on after this one
         preview_credits(topics, [subscription(1, "shop")])
 

@@ -41,11 +41,11 @@ from garant.events import (
 )
 from garant.events.codec import encode
 from garant.time import HOUR, Instant
+from services.audit.evidence.replay_file import fetch_evidence
+from services.audit.explanations.quick_explanation import explain_progressively
 from services.probe.checks.check_result import SlotResults
 from services.probe.results.publisher import Publisher
 from services.probe.results.records import encode_record
-from services.sla.audit.evidence.replay_file import fetch_evidence
-from services.sla.audit.explain.quick_explanation import explain_progressively
 from shared.kafka.blocking_reader import BrokerUnreachable, read_topic
 from shared.kafka.login_errors import BrokerRefused
 from shared.kafka.permissions import ACCESS, ACCESSES, Access, user

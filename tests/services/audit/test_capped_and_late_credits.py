@@ -15,10 +15,10 @@ from garant import events
 from garant import terms as t
 from garant.events.codec import decode_entry_with_event, encode
 from garant.time import HOUR, format_instant
-from services.sla.audit import monitoring_gaps
-from services.sla.audit.credit_preview import preview_partition
-from services.sla.audit.explain.credit_proof import explain_from_checkpoints
-from services.sla.audit.explain.request_sums import RequestSum
+from services.audit.explanations.credit_proof import explain_from_checkpoints
+from services.audit.explanations.request_sums import RequestSum
+from services.audit.figures import monitoring_gaps
+from services.audit.previews.credit_preview import preview_partition
 from services.sla.checkpoints import store
 from services.sla.checkpoints.contents import credit_state
 from services.sla.checkpoints.writer import update_checkpoints
@@ -228,7 +228,7 @@ def test_checkpoints_explain_late_credits_and_the_command_one_that_was_never_gra
     quick, full = explain_from_checkpoints(topics, LATE), explain(story, LATE)[0]
     assert replace(quick, checkpoints=(), replayed_entries=full.replayed_entries) == full
     send(topics, SUBSCRIPTION_EVENTS, [encode(entries[1].event)])
-    monkeypatch.setattr("services.sla.audit.present_history.PresentHistories.partition_of", lambda *_: 0)
+    monkeypatch.setattr("services.audit.replay.present_history.PresentHistories.partition_of", lambda *_: 0)
     message = str(CliRunner().invoke(app, ["explain", MONTH]).exception)
     assert "is 0, so it was never granted. It earns CHF 300.00, but the cap" in message
     assert f"{LATE}: 60.00" in message

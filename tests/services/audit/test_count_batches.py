@@ -7,17 +7,17 @@ from cli.audit.credit_totals import CreditTotals
 from garant.events.codec import decode_event, decode_line
 from garant.events.count_batches import batch_counts
 from garant.time import MINUTE, SECOND
-from services.sla.audit.evidence.comparison import compare_files
-from services.sla.audit.evidence.replay_file import make_evidence
-from services.sla.audit.explain.credit_proof import explain_from_checkpoints
-from services.sla.audit.explain.explanation import explain_credit
-from services.sla.audit.outage_import.batches import divide_into_batches
-from services.sla.audit.outage_import.spans import ObservedSpan
+from services.audit.evidence.comparison import compare_files
+from services.audit.evidence.replay_file import make_evidence
+from services.audit.explanations.credit_proof import explain_from_checkpoints
+from services.audit.explanations.explanation import explain_credit
 from services.sla.checkpoints import store
 from services.sla.checkpoints.credit_revisions import replay_records
 from services.sla.checkpoints.writer import update_checkpoints
 from services.sla.projections.engine.history import History
 from services.sla.projections.engine.sla_projection import SlaProjection
+from services.status.registry.outage_import.batches import divide_into_batches
+from shared.imports.outages.spans import ObservedSpan
 from tests.services.audit.kit.evidence import Entries
 from tests.services.audit.kit.example_journal import credits
 from tests.services.audit.kit.late_imports import late_imports, records_of

@@ -10,9 +10,9 @@ from cli.audit.checks.published_changes import read_changes
 from garant.events import RequestsCounted
 from garant.events.codec import encode, encode_state
 from garant.time import HOUR
-from services.sla.audit.explain.credit_proof import explain_from_checkpoints
-from services.sla.audit.explain.present_explanation import explain_present
-from services.sla.audit.explain.ungranted_credit import describe_ungranted
+from services.audit.explanations.credit_proof import explain_from_checkpoints
+from services.audit.explanations.present_explanation import explain_present
+from services.audit.explanations.ungranted_credit import describe_ungranted
 from services.sla.checkpoints import store
 from services.sla.checkpoints.credit_revisions import replay_records
 from services.sla.checkpoints.writer import update_checkpoints

@@ -5,9 +5,9 @@ from msgspec.structs import replace
 
 from cli.audit.credit_totals import CreditTotals
 from garant.time import MINUTE, SECOND
-from services.sla.audit.evidence.replay_file import make_evidence
-from services.sla.audit.explain.credit_proof import explain_from_checkpoints
-from services.sla.audit.explain.explanation import explain_credit
+from services.audit.evidence.replay_file import make_evidence
+from services.audit.explanations.credit_proof import explain_from_checkpoints
+from services.audit.explanations.explanation import explain_credit
 from services.sla.checkpoints import store
 from services.sla.checkpoints.credit_revisions import replay_records
 from services.sla.checkpoints.writer import update_checkpoints

@@ -13,10 +13,10 @@ from cli.outages.credit_report import credits_as_json, print_credits
 from garant import terms as t
 from garant.events.codec import encode
 from garant.time import HOUR, MINUTE
-from services.sla.audit.credit_holds import mark_held
-from services.sla.audit.credit_preview import preview_partition
-from services.sla.audit.explain.explanation import OVER_LIMIT
-from services.sla.audit.terms_comparison import Figures, sum_up_partition
+from services.audit.explanations.explanation import OVER_LIMIT
+from services.audit.previews.credit_holds import mark_held
+from services.audit.previews.credit_preview import preview_partition
+from services.audit.what_if.terms_comparison import Figures, sum_up_partition
 from tests.services.audit.kit.example_journal import JournalInMemory
 from tests.services.audit.kit.explanations import OUTAGE, QUARTER, explain
 from tests.services.audit.kit.months import moved_in

@@ -11,9 +11,9 @@ from garant.choices import LANGUAGES
 from garant.events.codec import encode
 from garant.terms import BUILT_IN, Claim, CreditTerms, Exact, Plan
 from garant.time import HOUR
-from services.sla.audit.credit_preview import preview_partition
-from services.sla.audit.explain.credit_proof import explain_from_checkpoints
-from services.sla.audit.explain.explanation import explain_credit
+from services.audit.explanations.credit_proof import explain_from_checkpoints
+from services.audit.explanations.explanation import explain_credit
+from services.audit.previews.credit_preview import preview_partition
 from services.sla.checkpoints import store
 from services.sla.checkpoints.credit_revisions import replay_records
 from services.sla.checkpoints.writer import update_checkpoints

@@ -16,6 +16,7 @@ from garant.choices import LANGUAGES
 from garant.client.status.account_month import SeverityChange, TicketChanges
 from garant.client.status.late_facts import FieldChange, LateFact
 from garant.terms import BUILT_IN, LateCredit
+from services.audit.figures.account_month import read_account_month
 from services.billing.statements.api import statement_routes
 from services.billing.statements.emails.store import remember_statement
 from services.console.pages.renderer import read_locale
@@ -23,7 +24,6 @@ from services.console.portal.customer_request import CustomerContext
 from services.console.portal.pages.tickets import word_postponements
 from services.console.portal.vendor import Vendor
 from services.console.screens.credits.explanation import word_settlements
-from services.sla.figures.account_month import read_account_month
 from shared.figures.late_wording import is_harmless
 from tests.kit.waiting import eventually
 from tests.services.audit.kit.replicas import replica_of

@@ -12,10 +12,10 @@ from sqlalchemy import event
 from garant.choices import LANGUAGES
 from garant.client import send_request
 from garant.terms import CreditTerms
+from services.audit.budgets.api import account_budget_routes
+from services.audit.figures.api import account_routes
 from services.billing.api import build_api
 from services.billing.credits.claims.store import list_claims
-from services.status.figures.account_api import account_routes
-from services.status.figures.budget_api import account_budget_routes
 from services.status.unconfirmed.downtime import ReportedSpan
 from shared.security.signatures import verify
 from shared.web.api import add_portal_routes, new_api

@@ -16,8 +16,8 @@ from garant.events import (
 )
 from garant.terms import BUILT_IN_OUTAGE
 from garant.time import DAY, HOUR, MINUTE, Instant
-from services.sla.figures.budget_book import BudgetBook
-from services.sla.figures.replica import JournalReplica
+from services.audit.budgets.budget_book import BudgetBook
+from services.audit.replay.replica import JournalReplica
 from services.status import metrics
 from services.status.gauges import budget_series, keep_gauges, targets_not_up
 from services.status.targets.latest_results import LatestResults

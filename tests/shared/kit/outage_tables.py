@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 
 from garant.time import format_instant, parse_instant
-from services.sla.audit.outage_import.problems import ImportRefused
-from services.sla.audit.outage_import.table import read_outages
-from services.sla.audit.outage_import.targets import KnownTargets
+from shared.imports.outages.problems import ImportRefused
+from shared.imports.outages.table import read_outages
+from shared.imports.outages.targets import KnownTargets
 
 UP, SLOW, PARTIAL, MAJOR = "operational", "degraded_performance", "partial_outage", "major_outage"
 

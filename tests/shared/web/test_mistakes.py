@@ -24,7 +24,7 @@ from services.billing.imports.billing_details import list_reasons
 from services.console.pages.forms import Form
 from services.console.pages.renderer import read_locale
 from services.console.screens.customers.import_report import explain_finding
-from shared.customer_import.findings import finding
+from shared.imports.customers.findings import finding
 from shared.locales.locale import Locale, read_translations
 from shared.locales.mistakes import summarize_mistake, word_in_english, word_mistake
 from tests.garant.kit.apis import build_api

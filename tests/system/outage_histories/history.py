@@ -12,7 +12,7 @@ from garant.client import STATUS
 from garant.client.status.maintenance import LIST_MAINTENANCE
 from garant.events.codec import decode_entry_with_event
 from garant.time import HOUR, MINUTE, format_instant
-from services.sla.figures.measured_outages import maintenance_spans
+from services.audit.figures.measured_outages import maintenance_spans
 from shared.calendar import local_date
 from tests.services.console.kit.console import open_form
 from tests.services.sla.kit.story import Story, changed, months, state, totals

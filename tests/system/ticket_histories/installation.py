@@ -16,12 +16,12 @@ from garant import events
 from garant.client import STATUS, SUPPORT
 from garant.events.codec import decode_event
 from garant.terms import BUILT_IN, Allowances, FirstResponseTerms, LateCredit, Plan, Terms
+from services.audit.budgets.api import account_budget_routes
+from services.audit.figures.api import account_routes
 from services.billing.api import build_api as build_billing
 from services.billing.statements.api import statement_routes
 from services.billing.statements.sources import Sources
 from services.billing.subscriptions.store import record_event
-from services.status.figures.account_api import account_routes
-from services.status.figures.budget_api import account_budget_routes
 from services.support.api import build_api as build_support
 from services.support.consumer import TOPICS, ConsumedEvent, handle_events
 from services.support.tables import ticket_events

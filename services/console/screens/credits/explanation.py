@@ -24,14 +24,14 @@ from garant.events.billing import GoodwillRevision
 from garant.events.codec import decode_ledger_record
 from garant.money import format_amount
 from garant.terms import BUILT_IN, BUILT_IN_OUTAGE, BUILT_IN_UPTIME
+from services.audit.explanations.calculation import calculation_steps, earned_amount, word_rate
+from services.audit.explanations.explanation import OVER_LIMIT, Explanation
+from services.audit.explanations.fee_and_cap import FeeLine
+from services.audit.explanations.promise import word_promise
+from services.audit.figures.format_values import format_fraction
 from services.console.background.credit_explanations import CreditExplanations
 from services.console.pages.context import PageContext
 from services.console.screens.credits.timeline import draw_timeline
-from services.sla.audit.explain.calculation import calculation_steps, earned_amount, word_rate
-from services.sla.audit.explain.explanation import OVER_LIMIT, Explanation
-from services.sla.audit.explain.fee_and_cap import FeeLine
-from services.sla.audit.explain.promise import word_promise
-from services.sla.audit.format_values import format_fraction
 from shared.calendar import local_date
 from shared.figures.late_wording import late_locale
 from shared.locales.locale import Locale, read_translations

@@ -10,10 +10,10 @@ from garant.client.billing.credits import CreditResponse
 from garant.client.status.targets import GET_MEASURING
 from garant.errors import OperatorError
 from garant.time import format_instant
+from services.audit.figures.monitoring_gaps import find_gaps
 from services.console.staff.request import RequestContext
-from services.sla.audit.monitoring_gaps import find_gaps
-from services.sla.audit.outage_import.spans import ObservedSpan
 from shared.calendar import local_date
+from shared.imports.outages.spans import ObservedSpan
 from shared.terms.credit_periods import period_dates
 
 _SHOWN_MOST = 20

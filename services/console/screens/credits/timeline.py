@@ -13,9 +13,9 @@ from msgspec import Struct
 
 from garant.money import format_amount, round_half_up
 from garant.time import DAY, HOUR, SECOND
+from services.audit.explanations.explanation import Explanation
+from services.audit.explanations.quick_explanation import ExplainedCredit
 from services.console.pages.context import PageContext
-from services.sla.audit.explain.explanation import Explanation
-from services.sla.audit.explain.quick_explanation import ExplainedCredit
 from shared.calendar import day_start, local_date, zone
 
 _MARKS_MOST = 6

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from shared.customer_import.report import Report
+from shared.imports.customers.report import Report
 
 _MAX_QUESTIONS = 100
 """The most rows that get a question of their own. The answer for all rows also covers the others."""

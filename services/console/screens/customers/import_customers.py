@@ -40,17 +40,17 @@ from services.console.screens.customers.import_report import (
 from services.console.screens.customers.screen import SCREEN
 from services.console.screens.customers.target_picker import TargetPicker
 from services.console.staff.request import RequestContext, StaffRequest
-from shared.customer_import.columns import COLUMNS, DATE_COLUMNS, FIELDS, PLAN_COLUMN
-from shared.customer_import.mapping import ColumnsUnclear, SheetColumns
-from shared.customer_import.remembered import fetch_options
-from shared.customer_import.run_import import (
+from shared.imports.customers.columns import COLUMNS, DATE_COLUMNS, FIELDS, PLAN_COLUMN
+from shared.imports.customers.mapping import ColumnsUnclear, SheetColumns
+from shared.imports.customers.remembered import fetch_options
+from shared.imports.customers.run_import import (
     PreviewOutdated,
     Services,
     apply_import,
     preview_import,
 )
-from shared.customer_import.sheet import read_mapped_sheet
-from shared.customer_import.targets import has_targets
+from shared.imports.customers.sheet import read_mapped_sheet
+from shared.imports.customers.targets import has_targets
 from shared.terms.plan_names import sells_plans
 from shared.user_input.errors import TableUnreadable
 from shared.user_input.sheets.hidden_rows import HiddenRowsUndecided

@@ -13,11 +13,11 @@ from services.console.pages.forms import name_choices
 from services.console.screens.customers.subscriptions import name_deployments
 from services.console.screens.customers.target_picker import TargetPicker
 from services.console.staff.request import RequestContext
-from shared.customer_import.columns import CHOICE_COLUMNS, FIELDS, Confirmation
-from shared.customer_import.mapping import SheetColumns, resembles_subscription
-from shared.customer_import.report import Report
-from shared.customer_import.run_import import ImportChoices
-from shared.customer_import.sheet import Sheet, SheetOptions
+from shared.imports.customers.columns import CHOICE_COLUMNS, FIELDS, Confirmation
+from shared.imports.customers.mapping import SheetColumns, resembles_subscription
+from shared.imports.customers.report import Report
+from shared.imports.customers.run_import import ImportChoices
+from shared.imports.customers.sheet import Sheet, SheetOptions
 from shared.terms.plan_names import fetch_plans
 from shared.user_input.dates import DateOrder
 from shared.user_input.numbers import read_currency

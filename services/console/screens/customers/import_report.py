@@ -12,9 +12,9 @@ from garant.events import SubscriptionStarted
 from garant.money import format_amount
 from services.console.screens.customers.following_credits import describe_credits
 from services.console.staff.request import RequestContext
-from shared.customer_import.findings import Finding
-from shared.customer_import.report import PlannedInvoice, Price, Report, sum_totals
-from shared.customer_import.sla_preview import add_sla_preview
+from shared.imports.customers.findings import Finding
+from shared.imports.customers.report import PlannedInvoice, Price, Report, sum_totals
+from shared.imports.customers.sla_preview import add_sla_preview
 from shared.locales.locale import Locale
 from shared.locales.mistakes import word_mistake
 

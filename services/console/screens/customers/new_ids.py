@@ -8,7 +8,7 @@ from garant.client.billing.imports import GET_IMPORT_SETTINGS
 from garant.client.billing.subscriptions import GET_TAKEN_IDS, TakenIdsResponse
 from garant.client.support.contacts import LIST_ACCOUNTS
 from services.console.staff.request import RequestContext
-from shared.customer_import.customer_names import generate_id
+from shared.imports.customers.customer_names import generate_id
 from shared.user_input.words import fold_text
 
 

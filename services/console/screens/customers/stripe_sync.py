@@ -27,8 +27,8 @@ from services.console.screens.customers.screen import SCREEN
 from services.console.screens.customers.subscriptions import DEPLOYMENTS, name_deployments, name_plans
 from services.console.screens.customers.target_picker import TargetPicker
 from services.console.staff.request import RequestContext, StaffRequest
-from shared.customer_import.findings import finding
-from shared.customer_import.report import Change, EmailKind, PlannedEmail, Report, RowResult
+from shared.imports.customers.findings import finding
+from shared.imports.customers.report import Change, EmailKind, PlannedEmail, Report, RowResult
 
 _PATH = "/subscriptions/stripe"
 _PAGE = f"/customers{_PATH}"

@@ -36,6 +36,7 @@ from garant.client.status.expected_credits import fetch_expected_total
 from garant.events import SubscriptionCancelled
 from garant.events.codec import decode_event, encode
 from garant.money import format_amount, parse_amount
+from services.audit.previews.credit_preview import CreditPreview
 from services.console.pages.form_merge import merge_ids
 from services.console.pages.forms import name_choices
 from services.console.screens.customers.following_credits import describe_credits
@@ -45,7 +46,6 @@ from services.console.screens.customers.screen import LANGUAGE_CHOICES, SCREEN, 
 from services.console.screens.customers.target_picker import TargetPicker
 from services.console.staff.conditions import read_conditions
 from services.console.staff.request import RequestContext, StaffRequest
-from services.sla.audit.credit_preview import CreditPreview
 from shared.calendar import month_of
 from shared.targets.default_target import choose_default_target, needs_target
 from shared.terms.drafts.quota_currency import fetch_quota_mismatch

@@ -17,8 +17,8 @@ from services.console.pages.forms import describe_unreadable
 from services.console.screens.customers.screen import SCREEN, address_of
 from services.console.screens.customers.subscriptions import read_price
 from services.console.staff.request import StaffRequest
-from shared.customer_import.usage_sheet import preview_usage, send_usage
 from shared.figures.month_wording import name_period
+from shared.imports.customers.usage_sheet import preview_usage, send_usage
 from shared.locales.locale import Locale
 from shared.user_input.dates import read_month
 from shared.user_input.errors import AmbiguousValue, TableUnreadable, UnreadableValue

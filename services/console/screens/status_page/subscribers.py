@@ -26,7 +26,7 @@ from services.console.pages.renderer import read_locale
 from services.console.screens.customers.screen import LANGUAGE_CHOICES
 from services.console.screens.status_page.screen import SCREEN, WRITERS, name_components
 from services.console.staff.request import StaffRequest
-from shared.customer_import.gone_contacts import find_gone_contacts
+from shared.imports.customers.gone_contacts import find_gone_contacts
 from shared.user_input.sheets.tables import MAX_TABLE_BYTES
 
 _PAGE = 50

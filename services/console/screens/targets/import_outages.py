@@ -15,11 +15,11 @@ from services.console.background.outage_imports import OutageImports
 from services.console.pages.forms import describe_unreadable
 from services.console.screens.targets.screen import SCREEN
 from services.console.staff.request import RequestContext, StaffRequest
-from services.sla.audit.outage_import.period import read_period_end, read_zone
-from services.sla.audit.outage_import.problems import SHOWN_MOST, ImportRefused, Problem
-from services.sla.audit.outage_import.run import preview_import
-from services.sla.audit.outage_import.table import Observations, read_outages
-from services.sla.audit.outage_import.targets import read_known_targets
+from services.status.registry.outage_import.run import preview_import
+from shared.imports.outages.period import read_period_end, read_zone
+from shared.imports.outages.problems import SHOWN_MOST, ImportRefused, Problem
+from shared.imports.outages.table import Observations, read_outages
+from shared.imports.outages.targets import read_known_targets
 from shared.locales.durations import format_downtime_nowrap
 from shared.locales.locale import Locale
 from shared.user_input.dates import DateOrder, read_moment

@@ -24,6 +24,7 @@ from garant.client.status.targets import CORRECT_DOWNTIME, GET_TARGET
 from garant.errors import OperatorError
 from garant.events import Event, State
 from garant.time import format_instant, parse_instant
+from services.audit.previews.credit_preview import CreditPreview
 from services.console.lookups.budgets import BudgetWording, fetch_budgets
 from services.console.pages.forms import local_moment, name_choices
 from services.console.screens.status_page.screen import name_components
@@ -32,9 +33,8 @@ from services.console.screens.targets.dependents import read_dependents
 from services.console.screens.targets.outage_summary import summarize_outage
 from services.console.screens.targets.screen import SCREEN, address_of, describe_result, grey_out_old
 from services.console.staff.request import RequestContext, StaffRequest
-from services.sla.audit.credit_preview import CreditPreview
-from services.sla.audit.outage_import.run import digest_of, preview_correction
-from services.sla.audit.outage_import.spans import ObservedSpan
+from services.status.registry.outage_import.run import digest_of, preview_correction
+from shared.imports.outages.spans import ObservedSpan
 from shared.web.refusals import ignore_refusal
 
 _CORRECT_TO: tuple[State, ...] = ("up", "down", "unmeasured")

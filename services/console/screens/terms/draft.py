@@ -17,6 +17,7 @@ from garant.client.status.terms import LIST_TERMS, PUBLISH_TERMS, TermsResponse
 from garant.events import TermsPublished
 from garant.money import format_amount
 from garant.terms import BUILT_IN_VERSION, WEEKDAYS
+from services.audit.what_if.terms_comparison import Comparison, sum_optional_figures
 from services.console.background.terms_comparisons import ComparisonTask, TermsComparisons
 from services.console.screens.terms.controls import CONTROLS
 from services.console.screens.terms.customer_page import fetch_customer_page
@@ -54,7 +55,6 @@ from services.console.screens.terms.terms_fields import (
 from services.console.screens.terms.word_fields import list_word_inputs
 from services.console.screens.terms.wording import describe_differences, describe_followable, name_plans
 from services.console.staff.request import RequestContext, StaffRequest
-from services.sla.audit.terms_comparison import Comparison, sum_optional_figures
 from shared.calendar import add_months, list_zones, local_date, month_of
 from shared.terms.drafts.draft_json import DraftInvalid, read_draft
 from shared.terms.drafts.preview import Preview, check_terms, preview_terms, request_body

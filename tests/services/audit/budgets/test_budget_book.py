@@ -13,8 +13,8 @@ from garant.events.subscriptions import MAX_PRICE
 from garant.money import format_amount
 from garant.terms import Blocks, Cap, CreditTerms, Maintenance, PerDay, Tiers
 from garant.time import HOUR, MINUTE
-from services.sla.figures import budget_scenarios
-from services.sla.figures.budget_causes import group_by_cause, sum_stakes
+from services.audit.budgets import budget_scenarios
+from services.audit.budgets.budget_causes import group_by_cause, sum_stakes
 from services.sla.projections.promises import caps
 from tests.services.audit.kit.budgets import ServedBudgets, budgets, mistyped_target, tight_november
 from tests.services.sla.kit.other_terms import promise, subscribed, tiers, uptime

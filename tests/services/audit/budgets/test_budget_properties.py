@@ -30,10 +30,10 @@ from garant.terms import (
     Week,
 )
 from garant.time import DAY, HOUR, MINUTE, parse_instant
-from services.sla.figures.account_month import subscription_month
-from services.sla.figures.budget_book import BudgetBook
-from services.sla.figures.budgets import budget_of
-from services.sla.figures.replica import JournalReplica
+from services.audit.budgets.budget_book import BudgetBook
+from services.audit.budgets.budgets import budget_of
+from services.audit.figures.account_month import subscription_month
+from services.audit.replay.replica import JournalReplica
 from services.sla.projections.measures.standing_windows import time_in_windows
 from tests.kit.effort import tries
 from tests.services.audit.kit.budgets import charged, closed_by_target

@@ -2,7 +2,7 @@
 
 import pytest
 
-from services.status.figures.budget_api import _rest_s
+from services.audit.budgets.api import _rest_s
 
 
 @pytest.mark.parametrize(("took_s", "rest_s"), [(0.01, 2), (1, 9), (5, 10), (20, 20)])

@@ -9,7 +9,7 @@ from fastapi.testclient import TestClient
 
 from garant.errors import Unavailable
 from garant.events import terms_event
-from services.sla.figures.account_month import read_account_month
+from services.audit.figures.account_month import read_account_month
 from tests.services.audit.kit.budgets import ServedBudgets, tight_november
 from tests.services.sla.kit.other_terms import promise, uptime
 from tests.services.sla.kit.story import HOUR, Story, started

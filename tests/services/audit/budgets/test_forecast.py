@@ -14,8 +14,8 @@ import pytest
 from garant import events
 from garant.terms import Cap, CreditTerms, PerDay, Plan
 from garant.time import DAY, HOUR, MINUTE, format_instant, parse_instant
-from services.sla.figures.budgets import budget_of
-from services.sla.figures.present_timelines import measurement_overdue_at
+from services.audit.budgets.budgets import budget_of
+from services.audit.figures.present_timelines import measurement_overdue_at
 from services.sla.projections.engine.findings import findings_since
 from services.sla.projections.measures.availability import SubscriptionView
 from shared import calendar

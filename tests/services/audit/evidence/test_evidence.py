@@ -19,9 +19,9 @@ from garant.client.status.late_facts import for_customer
 from garant.events.terms import terms_event
 from garant.terms import BUILT_IN, BUILT_IN_UPTIME, Plan
 from garant.time import HOUR, Instant
-from services.sla.audit.evidence import replay_file
-from services.sla.audit.evidence.replay_file import EvidenceDiffers, NoHistory, make_evidence
-from services.sla.figures.replica import JournalReplica
+from services.audit.evidence import replay_file
+from services.audit.evidence.replay_file import EvidenceDiffers, NoHistory, make_evidence
+from services.audit.replay.replica import JournalReplica
 from services.sla.projections.engine.history import History
 from services.sla.projections.engine.sla_projection import SlaProjection
 from services.sla.projections.measures.availability import SubscriptionView, availability_between, known_until

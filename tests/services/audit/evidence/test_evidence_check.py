@@ -15,8 +15,8 @@ from pypdf import PdfWriter
 from cli.audit.replay import journal_entries
 from garant.events.terms import terms_event
 from garant.terms import BUILT_IN, Plan
-from services.sla.audit.evidence.comparison import compare_files
-from services.sla.audit.evidence.replay_file import make_evidence
+from services.audit.evidence.comparison import compare_files
+from services.audit.evidence.replay_file import make_evidence
 from services.sla.projections.engine.history import History
 from services.sla.projections.engine.sla_projection import SlaProjection
 from shared.security.signatures import public_pem, sign

@@ -13,8 +13,8 @@ from msgspec.structs import replace
 from garant.events.codec import encode, encode_entry
 from garant.events.terms import terms_event
 from garant.terms import BUILT_IN, BUILT_IN_UPTIME, Maintenance, MaintenanceLimit
-from services.sla.audit.evidence import replay_file
-from services.sla.figures import monthly_list
+from services.audit.evidence import replay_file
+from services.audit.figures import monthly_list
 from services.sla.projections.engine.history import History
 from services.sla.projections.engine.sla_projection import SlaProjection
 from services.sla.projections.rules_version import RULES_VERSION

@@ -10,7 +10,7 @@ from cli.audit.replay import late_facts_of_file
 from cli.main import app
 from garant.events import RulesCorrected, Source, SubscriptionCancelled
 from garant.events.codec import encode
-from services.sla.audit.evidence.comparison import compare_files
+from services.audit.evidence.comparison import compare_files
 from tests.services.audit.kit.evidence import OUTAGE, events_in, file_of
 from tests.services.audit.kit.signed_files import evidence, read
 from tests.services.sla.kit.story import close_month, corrected, november

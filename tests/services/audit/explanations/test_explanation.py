@@ -25,8 +25,8 @@ from garant.events import (
 from garant.events.codec import encode
 from garant.money import Amount, round_half_up
 from garant.time import HOUR, Instant, parse_instant
-from services.sla.audit.explain.explanation import CreditNotInJournal, Explanation, explain_credit
-from services.sla.audit.format_values import format_fraction, format_local_time
+from services.audit.explanations.explanation import CreditNotInJournal, Explanation, explain_credit
+from services.audit.figures.format_values import format_fraction, format_local_time
 from services.sla.checkpoints.credit_revisions import CreditRevision, replay_records
 from services.sla.projections.engine.sla_projection import SlaProjection
 from shared.locales.durations import format_duration

@@ -13,8 +13,8 @@ from garant.client.status.account_month import AccountMonth
 from garant.errors import NotFound, Unavailable
 from garant.terms import BUILT_IN, Allowances, Cap, CreditTerms, FirstResponseTerms, Termination
 from garant.time import MINUTE
-from services.sla.figures.account_month import read_account_month
-from services.sla.figures.report_months import tally_account
+from services.audit.figures.account_month import read_account_month
+from services.audit.reports.report_months import tally_account
 from tests.services.audit.kit.months import read, story_of
 from tests.services.audit.kit.replicas import replica_of
 from tests.services.sla.kit import other_terms, support_story

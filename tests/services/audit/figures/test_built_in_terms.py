@@ -10,9 +10,9 @@ from msgspec.structs import replace
 from garant.events import terms_event
 from garant.events.codec import decode_event, encode, encode_state
 from garant.terms import BUILT_IN
+from services.audit.budgets.budgets import read_account_budgets
+from services.audit.reports.report_months import tally_account
 from services.sla.checkpoints.contents import credit_state
-from services.sla.figures.budgets import read_account_budgets
-from services.sla.figures.report_months import tally_account
 from tests.services.audit.kit.months import DECEMBER, NOVEMBER, moved_in, read
 from tests.services.audit.kit.replicas import replica_of
 from tests.services.sla.kit.story import HOUR, instant, observed

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from garant import events
 from garant.events.terms import terms_event
 from garant.time import HOUR
-from services.sla.figures.budgets import budget_of
+from services.audit.budgets.budgets import budget_of
 from tests.services.audit.kit.budgets import ServedBudgets, tight_november
 from tests.services.audit.kit.exclusions import CAUSE, excluded, withdrawn
 from tests.services.audit.kit.months import read

@@ -8,7 +8,7 @@ from garant.events import UsageCharged
 from garant.money import Amount
 from garant.terms import Claim, CreditTerms
 from garant.time import MINUTE, Instant
-from services.sla.figures.account_month import subscription_month
+from services.audit.figures.account_month import subscription_month
 from shared.figures.month_wording import word_awaited_usage
 from tests.services.audit.kit.exclusions import excluded
 from tests.services.audit.kit.months import read, story_of

@@ -3,9 +3,9 @@
 from datetime import date
 
 from garant.time import HOUR
-from services.sla.audit.evidence.comparison import find_revised
-from services.sla.audit.evidence.signed_files import SignedFile
-from services.sla.figures.monthly_list import list_month
+from services.audit.evidence.comparison import find_revised
+from services.audit.evidence.signed_files import SignedFile
+from services.audit.figures.monthly_list import list_month
 from tests.services.audit.kit.exclusions import excluded, withdrawn
 from tests.services.audit.kit.reported_story import strict_november
 from tests.services.sla.kit.late_facts import OUTAGE, begun, finish

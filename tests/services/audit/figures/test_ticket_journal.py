@@ -8,9 +8,9 @@ from msgspec.structs import replace
 from garant import events
 from garant.choices import LANGUAGES
 from garant.terms import BUILT_IN, Allowances, FirstResponseTerms
-from services.sla.figures.account_month import read_account_month
-from services.sla.figures.replica import JournalReplica
-from services.sla.figures.report_store import ReportStore
+from services.audit.figures.account_month import read_account_month
+from services.audit.replay.replica import JournalReplica
+from services.audit.reports.report_store import ReportStore
 from shared.figures.month_wording import word_ticket_changes
 from tests.services.audit.kit.replicas import replica_of
 from tests.services.sla.kit.other_terms import publish

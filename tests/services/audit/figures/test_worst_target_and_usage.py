@@ -12,17 +12,17 @@ from garant.client.billing.credits import CreditReviews
 from garant.client.status.report import Report
 from garant.terms import Blocks, CreditTerms, Exact
 from garant.time import MINUTE
+from services.audit.budgets.budget_causes import sum_up
+from services.audit.figures.account_month import subscription_month
+from services.audit.figures.consequences import read_consequences
+from services.audit.figures.expected_api import expected_credit_routes
+from services.audit.figures.unconfirmed_credits import rest_on_monitors
+from services.audit.figures.under_review import review_month, without_doubts
+from services.audit.reports.report import CustomerPage, encode_report
+from services.audit.reports.report_store import ReportStore
 from services.console.lookups.budgets import BudgetWording
-from services.sla.figures.account_month import subscription_month
-from services.sla.figures.budget_causes import sum_up
-from services.sla.figures.consequences import read_consequences
-from services.sla.figures.report import CustomerPage, encode_report
-from services.sla.figures.report_store import ReportStore
 from services.status.alerts.dependents import find_dependents
-from services.status.figures.expected_api import expected_credit_routes
-from services.status.unconfirmed.credits import rest_on_monitors
 from services.status.unconfirmed.downtime import ReportedSpan
-from services.status.unconfirmed.reviews import review_month, without_doubts
 from shared.requests.status.locations import CreditTotal
 from tests.services.audit.kit.budgets import budgets, charged
 from tests.services.audit.kit.months import NOW, TIERS, close, two_outages

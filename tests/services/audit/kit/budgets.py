@@ -7,12 +7,12 @@ from msgspec.structs import replace
 from garant.errors import NotFound, Unavailable
 from garant.events import UsageCharged
 from garant.money import parse_amount
-from services.sla.figures.budget_book import BudgetBook
+from services.audit.budgets.api import account_budget_routes, budget_routes
+from services.audit.budgets.budget_book import BudgetBook
 from services.sla.projections.engine.findings import findings_since
 from services.sla.projections.measures.availability import SubscriptionView
 from services.sla.projections.measures.periods import has_window
 from services.sla.projections.promises.worst_target import target_views
-from services.status.figures.budget_api import account_budget_routes, budget_routes
 from shared.terms.credit_periods import read_period
 from shared.web.api import answer_errors, new_api
 from tests.services.audit.kit.replicas import replica_of

@@ -10,7 +10,7 @@ from garant import events
 from garant.events.origin import ORIGIN
 from garant.events.terms import terms_event
 from garant.terms import BUILT_IN, BUILT_IN_UPTIME
-from services.sla.audit.evidence.replay_file import make_evidence
+from services.audit.evidence.replay_file import make_evidence
 from shared.kafka.blocking_reader import Record
 from tests.services.sla.kit.story import (
     Story,

@@ -27,7 +27,7 @@ from garant.events.origin import ORIGIN
 from garant.money import Amount
 from garant.terms import BUILT_IN, Exact, StartedDay, Terms, Tier, Tiers
 from garant.time import parse_instant
-from services.sla.audit.explain.explanation import Explanation, explain_credit
+from services.audit.explanations.explanation import Explanation, explain_credit
 from services.sla.checkpoints.credit_revisions import CreditRevision, replay_records
 from services.sla.projections.engine.history import History
 from services.sla.projections.engine.sla_projection import SlaProjection

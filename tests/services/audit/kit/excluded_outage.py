@@ -6,7 +6,7 @@ from rich.console import Console
 
 from cli.audit.explanation_page import print_explanation
 from garant.time import HOUR
-from services.sla.audit.explain.explanation import explain_credit
+from services.audit.explanations.explanation import explain_credit
 from services.sla.checkpoints.credit_revisions import replay_records
 from tests.services.audit.kit.evidence import Entries
 from tests.services.audit.kit.example_journal import credits

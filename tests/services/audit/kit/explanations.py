@@ -20,10 +20,10 @@ from garant.events.codec import decode_entry_with_event, encode
 from garant.money import parse_amount
 from garant.terms import BUILT_IN, Cap, Claim, CreditTerms, Exact, Tier, Tiers
 from garant.time import HOUR, format_instant
+from services.audit.explanations.quick_explanation import ExplainedCredit
 from services.console.pages.context import PageContext
 from services.console.pages.renderer import read_locale, render_page
 from services.console.screens.credits.explanation import add_explanation
-from services.sla.audit.explain.quick_explanation import ExplainedCredit
 from tests.services.audit.kit.example_journal import explanation
 from tests.services.sla.kit.story import Story, corrected, instant, observed, started, state
 

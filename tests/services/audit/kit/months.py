@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from garant.events import terms_event
 from garant.terms import BUILT_IN
 from garant.time import MINUTE, parse_instant
-from services.sla.figures.account_month import read_account_month
+from services.audit.figures.account_month import read_account_month
 from tests.services.audit.kit.budgets import ServedBudgets
 from tests.services.audit.kit.replicas import replica_of
 from tests.services.sla.kit.other_terms import promise, subscribed, tiers, uptime

@@ -92,7 +92,7 @@ if __name__ == "__main__":
     from services.sla.sla_snapshots import Snapshot
     from shared.events.codec import encode_state
 
-    from services.sla.audit.evidence.replay_file import make_evidence
+    from services.audit.evidence.replay_file import make_evidence
     from services.sla.projections.rules_version import RULES_VERSION
 
     assert (RULES_VERSION, sys.version_info[:2]) == (6, (3, 14))

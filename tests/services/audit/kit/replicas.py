@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from services.sla.figures.replica import JournalReplica
+from services.audit.replay.replica import JournalReplica
 
 
 def replica_of(*stories):

@@ -10,9 +10,9 @@ from msgspec.structs import replace
 from garant import events
 from garant.client.status.report import Report
 from garant.terms import BUILT_IN, Cap, CreditTerms, LateCredit, Termination
-from services.sla.figures.replica import JournalReplica
-from services.sla.figures.report import CustomerPage, encode_report
-from services.sla.figures.report_store import ReportStore
+from services.audit.replay.replica import JournalReplica
+from services.audit.reports.report import CustomerPage, encode_report
+from services.audit.reports.report_store import ReportStore
 from tests.services.sla.kit.other_terms import promise, subscribed, uptime
 from tests.services.sla.kit.story import Story, instant, state
 from tests.services.sla.kit.support_story import answered, opened

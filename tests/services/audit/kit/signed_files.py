@@ -7,9 +7,9 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
 from cli.main import app
 from garant.events.codec import encode, encode_entry
-from services.sla.audit.evidence.replay_file import make_evidence
-from services.sla.audit.evidence.signed_files import read_signed_file
-from services.sla.figures.monthly_list import list_month
+from services.audit.evidence.replay_file import make_evidence
+from services.audit.evidence.signed_files import read_signed_file
+from services.audit.figures.monthly_list import list_month
 from shared.security.signatures import public_pem, sign
 from tests.services.audit.kit.evidence import Entries
 from tests.services.sla.kit.story import instant

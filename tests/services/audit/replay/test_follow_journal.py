@@ -12,12 +12,12 @@ from garant.errors import Unavailable
 from garant.events import terms_event
 from garant.events.codec import encode_state
 from garant.terms import BUILT_IN
+from services.audit.replay.follow_journal import follow_journal
+from services.audit.replay.replica import JournalReplica
 from services.sla.checkpoints.writer import update_checkpoints
-from services.sla.figures.replica import JournalReplica
 from services.sla.projections.engine.history import STATE_VERSION
 from services.sla.runtime.sla_snapshots import Snapshot
 from services.sla.runtime.state_store import StateStore
-from services.status.figures.follow_journal import follow_journal
 from shared.database import wall_clock
 from shared.kafka.publish import service_broker
 from shared.topics import SLA_STATE

@@ -13,8 +13,8 @@ from functools import partial
 import pytest
 
 from cli.audit.replay import PartitionOutput
-from services.sla.audit.partition_replay import replay_partitions
-from services.sla.audit.worker_processes import ProcessKilled, run_tasks
+from services.audit.replay.partition_replay import replay_partitions
+from services.audit.replay.worker_processes import ProcessKilled, run_tasks
 from services.sla.projections.engine.sla_projection import JournalCorrupted
 from tests.services.audit.kit.example_journal import JournalInMemory
 from tests.services.sla.kit.story import Story, close_month, corrected, november

@@ -17,9 +17,9 @@ from garant.errors import InvalidRequest, NotFound, Unavailable
 from garant.money import parse_amount
 from garant.terms import BUILT_IN
 from garant.time import DAY
-from services.sla.figures import report_store
-from services.sla.figures.period_figures import month_of_credit
-from services.sla.figures.responses import counted_severity
+from services.audit.figures.period_figures import month_of_credit
+from services.audit.figures.responses import counted_severity
+from services.audit.reports import report_store
 from services.sla.projections.measures.subscriptions import daily_rate
 from shared import calendar
 from tests.services.audit.kit.reported_story import Reported

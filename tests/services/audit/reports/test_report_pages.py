@@ -16,10 +16,10 @@ from cli.commands.report import report as command
 from cli.local.ports import HOST, free_port
 from garant.choices import LANGUAGES
 from garant.client import BILLING
+from services.audit.reports.api import report_routes
 from services.billing.credits.api.goodwill import goodwill_routes
 from services.billing.customers.api import customer_routes
 from services.console.screens.reports.chart_layout import Column, lay_out_chart
-from services.status.figures.report_api import report_routes
 from tests.kit.databases import SetClock
 from tests.services.audit.kit.reported_story import Reported, strict_november
 from tests.services.audit.kit.reports import NAME, rows_of

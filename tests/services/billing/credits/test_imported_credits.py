@@ -9,11 +9,11 @@ import pytest
 
 from cli.outages.credit_report import print_credits
 from garant.events import Credit
+from services.audit.previews.credit_preview import preview_partition
 from services.billing.credits.api.limit_preview import limit_preview_routes
 from services.billing.credits.holds.imported import mark_imported
 from services.billing.credits.ledger import read_entries
 from services.billing.statements.credits import list_credits
-from services.sla.audit.credit_preview import preview_partition
 from services.sla.runtime import imported_credits
 from services.sla.runtime.imported_credits import find_imported
 from shared.database import write_transaction

@@ -16,11 +16,11 @@ from garant.events import ClockAdvanced, Credit, ImportBatch
 from garant.events.codec import encode, encode_entry
 from garant.terms import BUILT_IN, Claim, CreditTerms, LateCredit, Plan
 from garant.time import DAY
+from services.audit.previews.credit_holds import mark_held
+from services.audit.previews.credit_preview import preview_partition
 from services.billing.credits.api.limit_preview import limit_preview_routes
 from services.billing.credits.balances import compute_balances
 from services.billing.credits.ledger import ReceivedCredit, book_credits, read_entries
-from services.sla.audit.credit_holds import mark_held
-from services.sla.audit.credit_preview import preview_partition
 from services.sla.runtime import renewed_deadlines
 from services.sla.runtime.renewed_deadlines import apply_entry
 from shared.kafka.blocking_reader import Record, read_topic

@@ -86,7 +86,7 @@ def test_only_a_real_country_is_imported_but_a_stored_one_opens(vendor):
 
 
 def test_a_missing_address_has_a_code_that_released_clients_know(vendor, monkeypatch):
-    monkeypatch.setattr("shared.customer_import.run_import._COUNTED", ())
+    monkeypatch.setattr("shared.imports.customers.run_import._COUNTED", ())
     _, warning = vendor.apply(f"{HEADER},name", f"{ROW},Lakeshore").rows[0].warnings
     assert (warning.code, warning.message) == ("invalid", "postal_code: invoices wait for a complete address")
 

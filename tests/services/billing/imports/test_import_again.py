@@ -10,7 +10,7 @@ from garant.client import BILLING, SUPPORT, RequestRefused
 from garant.events import SubscriptionChanged
 from services.billing.subscriptions.store import record_event
 from services.billing.tables import last_imports
-from shared.customer_import.run_import import ImportChoices
+from shared.imports.customers.run_import import ImportChoices
 from tests.cli.kit.commands import garant
 from tests.kit.plans import with_plans
 from tests.kit.stored_terms import store_terms

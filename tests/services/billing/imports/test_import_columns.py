@@ -2,8 +2,8 @@
 
 import pytest
 
-from shared.customer_import.mapping import SheetColumns
-from shared.customer_import.sheet import Sheet, SheetOptions, read_mapped_sheet
+from shared.imports.customers.mapping import SheetColumns
+from shared.imports.customers.sheet import Sheet, SheetOptions, read_mapped_sheet
 
 
 def read(header: str, row: str) -> Sheet:

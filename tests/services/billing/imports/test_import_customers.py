@@ -13,8 +13,8 @@ from garant.time import MINUTE
 from services.billing.imports.contact_handovers import hand_over_next, queue_handover
 from services.billing.restore.invoices import hold_subscription
 from services.billing.tables import contact_handovers
-from shared.customer_import.run_import import PreviewOutdated
 from shared.database import write_transaction
+from shared.imports.customers.run_import import PreviewOutdated
 from shared.web.support_client import SupportClient
 from tests.cli.kit.commands import TOKEN, garant, garant_json, run
 from tests.services.billing.kit.basics import ON_BOTH
@@ -263,7 +263,7 @@ async def test_billing_keeps_no_contacts_that_support_has(vendor):
 
 
 def test_an_account_that_fills_several_batches_has_its_address_in_each(vendor, monkeypatch):
-    monkeypatch.setattr("shared.customer_import.batches._MAX_ROWS", 2)
+    monkeypatch.setattr("shared.imports.customers.batches._MAX_ROWS", 2)
     rows = [f"S-{n},A-1,100,month,2026-01-01,2026-01-01,{MUSTER if n == 4 else ',,,'}" for n in range(5)]
     sheet, steps = (f"{SOLD},invoice_from,{ADDRESS}", *rows), []
     assert len(vendor.preview(*sheet).emails) == 5

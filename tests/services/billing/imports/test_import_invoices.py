@@ -14,16 +14,16 @@ from garant.client import BILLING, SUPPORT, RequestRefused
 from garant.events import TargetStateChanged, TicketOpened, WorkLogged
 from garant.money import format_amount
 from garant.time import parse_instant
+from services.audit.previews.credit_preview import preview_partition
 from services.billing.invoices.schedule import HELD
 from services.billing.invoices.waiting_terms import list_waiting_terms
 from services.billing.restore.history import note_restore
 from services.billing.restore.invoices import ask_for_confirmation, hold_subscription, is_restore_unconfirmed
 from services.billing.subscriptions.state import fold_events
 from services.billing.tables import invoice_emails
-from services.sla.audit.credit_preview import preview_partition
 from services.support.tables import notifications
-from shared.customer_import.sla_preview import add_sla_preview
 from shared.database import write_transaction
+from shared.imports.customers.sla_preview import add_sla_preview
 from tests.cli.kit.commands import garant, garant_json, run
 from tests.services.billing.kit.basics import ON_BOTH, credit, lines
 from tests.services.billing.kit.customer_imports import ADDRESS, MUSTER, SOLD, open_vendor

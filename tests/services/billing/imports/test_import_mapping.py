@@ -3,7 +3,7 @@
 import pytest
 
 from garant.client import BILLING, RequestRefused
-from shared.customer_import.mapping import ColumnsUnclear
+from shared.imports.customers.mapping import ColumnsUnclear
 from tests.kit.databases import SetClock
 from tests.services.billing.kit.basics import Billing, billing_database
 from tests.services.billing.kit.customer_imports import SHEETS, SOLD, codes, open_vendor, read, stored

@@ -6,7 +6,7 @@ import pytest
 
 from garant.client import BILLING
 from garant.terms import BUILT_IN
-from shared.customer_import.report import Change
+from shared.imports.customers.report import Change
 from tests.kit.plans import with_plans
 from tests.kit.stored_terms import store_terms
 from tests.services.billing.kit.customer_imports import SOLD, codes, open_vendor

@@ -9,7 +9,7 @@ import pytest
 from garant.client import BILLING
 from garant.client.support.profile import Brand
 from services.billing.tables import BRANDS
-from shared.customer_import.customer_names import generate_id
+from shared.imports.customers.customer_names import generate_id
 from tests.cli.kit.commands import garant
 from tests.kit.databases import SetClock
 from tests.services.billing.kit.basics import Billing, billing_database

@@ -8,7 +8,7 @@ from garant.client import BILLING
 from garant.client.support.profile import Brand
 from garant.terms import BUILT_IN
 from services.billing.tables import BRANDS
-from shared.customer_import.period_prices import find_period, guess_period_price
+from shared.imports.customers.period_prices import find_period, guess_period_price
 from tests.kit.databases import SetClock
 from tests.kit.plans import with_plans
 from tests.kit.stored_terms import store_terms

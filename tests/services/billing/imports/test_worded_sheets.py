@@ -3,8 +3,8 @@
 import pytest
 
 from garant.client import SUPPORT
-from shared.customer_import.header_words import guess_by_words
-from shared.customer_import.targets import find_targets
+from shared.imports.customers.header_words import guess_by_words
+from shared.imports.customers.targets import find_targets
 from shared.targets.names import TargetNames
 from tests.kit.databases import SetClock
 from tests.services.billing.kit.basics import Billing, billing_database

@@ -20,11 +20,11 @@ from services.billing.invoices.store import Invoice, read_invoice
 from services.billing.tables import BRANDS
 from services.support.api import build_api as build_support_api
 from services.support.settings import SupportSettings
-from shared.customer_import.customer_names import generate_id
-from shared.customer_import.mapping import SheetColumns
-from shared.customer_import.report import Report
-from shared.customer_import.run_import import ImportChoices, Services, apply_import, preview_import
-from shared.customer_import.sheet import SheetOptions, read_mapped_sheet
+from shared.imports.customers.customer_names import generate_id
+from shared.imports.customers.mapping import SheetColumns
+from shared.imports.customers.report import Report
+from shared.imports.customers.run_import import ImportChoices, Services, apply_import, preview_import
+from shared.imports.customers.sheet import SheetOptions, read_mapped_sheet
 from shared.terms.plan_names import fetch_plans
 from tests.cli.kit.commands import TOKEN, run, serve_api
 from tests.kit.plans import with_plans

@@ -12,12 +12,12 @@ from fastapi.testclient import TestClient
 
 from garant import events
 from garant.client import STATUS
+from services.audit.figures.api import account_routes
+from services.audit.replay.replica import JournalReplica
 from services.billing.credits.holds.store import store_closed_months
 from services.billing.statements.api import statement_routes
 from services.billing.statements.sources import Sources
 from services.billing.subscriptions.store import record_event
-from services.sla.figures.replica import JournalReplica
-from services.status.figures.account_api import account_routes
 from shared.database import write_transaction
 from shared.security.signatures import sign
 from shared.web.api import new_api

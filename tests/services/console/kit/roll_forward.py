@@ -8,9 +8,9 @@ from types import SimpleNamespace
 import pytest
 
 from garant.client import BILLING
+from services.audit.figures.expected_api import expected_credit_routes
 from services.billing.credits.roll_forward.api import roll_forward_routes
 from services.billing.customers.api import customer_routes
-from services.status.figures.expected_api import expected_credit_routes
 from shared.web.support_client import SupportClient
 from tests.kit.databases import SetClock
 from tests.services.audit.kit.reported_story import Reported

@@ -13,7 +13,7 @@ from playwright.sync_api import expect
 
 from garant.client import STATUS
 from garant.events import SubscriptionChanged, TargetDeclared
-from services.status.figures.account_api import consequence_routes
+from services.audit.figures.api import consequence_routes
 from services.status.publishing.event_publisher import EventPublisher
 from services.status.targets.latest_results import LatestResults
 from services.status.targets.routes import target_routes

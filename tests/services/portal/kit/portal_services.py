@@ -21,17 +21,17 @@ from garant.client import STATUS, SUPPORT
 from garant.client.billing.customers import Customer
 from garant.events.codec import decode_entry_with_event
 from garant.terms import BUILT_IN, BUILT_IN_UPTIME, Claim, CreditTerms, Plan
+from services.audit.budgets.api import account_budget_routes
+from services.audit.evidence.api import portal_evidence_routes
+from services.audit.evidence.replay_file import make_evidence
+from services.audit.figures.api import account_routes
 from services.billing.api import build_api as build_billing
 from services.billing.credits.holds.store import store_closed_months
 from services.billing.customers.store import put_customer
 from services.billing.statements.api import statement_routes
 from services.billing.statements.sources import Sources
 from services.billing.subscriptions.store import record_event
-from services.sla.audit.evidence.replay_file import make_evidence
-from services.status.evidence.file_api import portal_evidence_routes
 from services.status.evidence.signer import Signer
-from services.status.figures.account_api import account_routes
-from services.status.figures.budget_api import account_budget_routes
 from services.status.impact.portal_api import own_incident_routes
 from services.status.settings import DATABASE as STATUS_DATABASE
 from services.status.site.model import Incident, Update

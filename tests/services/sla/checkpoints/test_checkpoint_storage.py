@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from garant.events import TargetsObserved
 from garant.time import DAY, HOUR, Instant, format_instant, parse_instant
-from services.sla.audit.explain.credit_proof import explain_from_checkpoints
+from services.audit.explanations.credit_proof import explain_from_checkpoints
 from services.sla.checkpoints import keeper, store, writer
 from services.sla.checkpoints.store import CheckpointStore, Listed, Reach, Stored, open_store
 from services.sla.checkpoints.writer import update_checkpoints

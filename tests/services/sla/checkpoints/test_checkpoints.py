@@ -20,10 +20,10 @@ from garant.events import (
 from garant.events.codec import encode, encode_entry
 from garant.money import Amount
 from garant.time import DAY, Instant
-from services.sla.audit.explain.credit_proof import explain_from_checkpoints
-from services.sla.audit.explain.explanation import explain_credit
-from services.sla.audit.explain.present_explanation import explain_present
-from services.sla.audit.explain.quick_explanation import explain_progressively
+from services.audit.explanations.credit_proof import explain_from_checkpoints
+from services.audit.explanations.explanation import explain_credit
+from services.audit.explanations.present_explanation import explain_present
+from services.audit.explanations.quick_explanation import explain_progressively
 from services.sla.checkpoints import keeper, segments, store, writer
 from services.sla.checkpoints.contents import credit_state, name_values, pack_index, pack_interval
 from services.sla.checkpoints.credit_revisions import replay_records

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from garant import events
 from garant.terms import Allowances, FirstResponseTerms, LateCredit
 from garant.time import Instant
-from services.sla.figures.responses import resolution_of, response_outcome
+from services.audit.figures.responses import resolution_of, response_outcome
 from tests.services.sla.kit.other_terms import publish
 from tests.services.sla.kit.story import Story, cancelled, instant, started
 from tests.services.sla.kit.support_story import local, logged, opened, summarize, support_with

@@ -19,8 +19,8 @@ from garant.events.codec import decode_entry_with_event, encode_state, state_dec
 from garant.events.count_batches import batch_counts
 from garant.terms import Claim, LateCredit, Plan, RepeatedMisses, Termination
 from garant.time import HOUR, MINUTE, parse_instant
-from services.sla.audit.evidence.results import Results
-from services.sla.figures.responses import response_outcome
+from services.audit.evidence.results import Results
+from services.audit.figures.responses import response_outcome
 from services.sla.late_facts import rebuild
 from services.sla.late_facts.facts import Facts
 from services.sla.late_facts.finder import find_late_facts

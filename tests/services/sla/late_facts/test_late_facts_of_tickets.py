@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from garant import events
-from services.sla.figures.account_month import read_account_month
+from services.audit.figures.account_month import read_account_month
 from shared.figures.late_wording import is_harmless, word_late_fact
 from tests.services.audit.kit.replicas import replica_of
 from tests.services.sla.kit.late_facts import late

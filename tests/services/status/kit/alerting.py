@@ -10,8 +10,8 @@ from garant import events
 from garant.errors import Unavailable
 from garant.events.codec import encode, encode_entry
 from garant.time import MINUTE, Instant
-from services.sla.figures.budget_book import BudgetBook
-from services.sla.figures.replica import JournalReplica
+from services.audit.budgets.budget_book import BudgetBook
+from services.audit.replay.replica import JournalReplica
 from services.status.alerts.alert_dispatch import AlertDispatcher
 from services.status.alerts.alert_store import list_alerts
 from services.status.history.projection import PageProjection

@@ -5,7 +5,7 @@ from msgspec.structs import replace
 
 from garant.events import Evidence
 from garant.time import HOUR
-from services.status.figures.account_api import account_routes, consequence_routes
+from services.audit.figures.api import account_routes, consequence_routes
 from services.status.unconfirmed.downtime import find_reported_spans, leave_out_corrected
 from services.status.unconfirmed.watch import MonitorWatch
 from shared.web.api import new_api

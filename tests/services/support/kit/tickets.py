@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from garant.choices import LANGUAGES
 from garant.time import DAY, MINUTE, format_instant
-from services.sla.figures.account_month import read_account_month
+from services.audit.figures.account_month import read_account_month
 from services.support.tickets.requester import Requester
 from services.support.tickets.ticket_events import NewTicket, open_ticket
 from services.support.tickets.without_support import find_tickets_without_support, mark_without_support

@@ -8,7 +8,7 @@ from sqlalchemy import select
 
 from garant import events
 from garant.time import HOUR, MINUTE, Instant, format_instant
-from services.sla.figures.report_months import tally_account
+from services.audit.reports.report_months import tally_account
 from services.support.tables import outgoing_emails
 from services.support.tickets.merge_tickets import decide_merge
 from tests.services.audit.kit.replicas import replica_of

@@ -7,7 +7,7 @@ from msgspec.structs import replace
 
 from garant import events
 from garant.time import DAY, HOUR, MINUTE
-from services.sla.figures.report_months import tally_account
+from services.audit.reports.report_months import tally_account
 from services.support.tickets.find_tickets import list_tickets
 from services.support.tickets.move_ticket import reassign_ticket
 from shared.database import write_transaction

@@ -8,10 +8,10 @@ from unittest.mock import patch
 import pytest
 
 from garant.time import HOUR, format_instant, parse_instant
-from services.sla.audit.outage_import import statuspage
-from services.sla.audit.outage_import.problems import ImportRefused
-from services.sla.audit.outage_import.table import read_outages
-from services.sla.audit.outage_import.targets import KnownTargets
+from shared.imports.outages import statuspage
+from shared.imports.outages.problems import ImportRefused
+from shared.imports.outages.table import read_outages
+from shared.imports.outages.targets import KnownTargets
 from tests.shared.kit.outage_tables import MAJOR, MIXED, SLOW, UP, at, incident, update
 
 KNOWN = KnownTargets({"shop": "Shop", "mail": "Mail"})

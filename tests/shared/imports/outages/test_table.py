@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from garant.time import parse_instant
-from services.sla.audit.outage_import.period import read_period_end, read_zone
-from services.sla.audit.outage_import.problems import MESSAGES
+from shared.imports.outages.period import read_period_end, read_zone
+from shared.imports.outages.problems import MESSAGES
 from shared.locales.locale import read_translations
 from tests.shared.kit.outage_tables import OUTAGE, PERIOD, problems, read, spans
 

@@ -9,9 +9,9 @@ from msgspec.structs import replace
 
 from garant.client import BILLING
 from garant.events.sla import QuarterFigures
+from services.audit.previews.credit_preview import preview_credits
 from services.billing.credits.holds.store import store_closed_months
 from services.billing.subscriptions.store import record_event
-from services.sla.audit.credit_preview import preview_credits
 from shared.kafka.publish import publish_events
 from tests.cli.kit.commands import garant
 from tests.kit.plans import NO_UPTIME, QUARTERLY, with_plans

@@ -9,7 +9,7 @@ from garant.choices import LANGUAGES
 from garant.client import BILLING, SUPPORT
 from services.console.pages.renderer import read_locale
 from services.console.screens.customers.import_report import explain_finding
-from shared.customer_import.findings import MESSAGES, Finding
+from shared.imports.customers.findings import MESSAGES, Finding
 from shared.user_input.sheets.tables import MAX_TABLE_BYTES
 from tests.kit.plans import with_plans
 from tests.kit.stored_terms import store_terms

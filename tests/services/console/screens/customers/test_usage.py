@@ -7,7 +7,7 @@ from fastapi import FastAPI
 from playwright.sync_api import expect
 
 from garant.client import BILLING
-from services.sla.figures.account_month import read_account_month
+from services.audit.figures.account_month import read_account_month
 from tests.cli.kit.commands import serve_api
 from tests.services.audit.kit.months import close, two_outages
 from tests.services.billing.kit.missed_months import miss

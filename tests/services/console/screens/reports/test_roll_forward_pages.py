@@ -13,10 +13,10 @@ from cli.commands.roll_forward import show_roll_forward
 from garant.choices import LANGUAGES
 from garant.client import STATUS
 from garant.money import Amount, format_amount
+from services.audit.figures.expected_api import expected_credit_routes
 from services.billing.credits.offsets import offset_credits
 from services.billing.invoices.settlements import settle_credit
 from services.billing.restore.history import note_backdated, note_restore
-from services.status.figures.expected_api import expected_credit_routes
 from shared.database import write_transaction
 from tests.services.audit.kit.reported_story import Reported
 from tests.services.audit.kit.reports import NAME, rows_of

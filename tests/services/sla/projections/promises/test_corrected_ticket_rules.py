@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from garant import events
 from garant.events.codec import encode_state, state_decoder
 from garant.terms import BUILT_IN
-from services.sla.figures.responses import counted_severity
+from services.audit.figures.responses import counted_severity
 from services.sla.projections.engine.sla_projection import SlaProjection
 from services.sla.runtime.sla_snapshots import Snapshot
 from tests.services.sla.kit.story import cancelled, instant, started, totals

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from sqlalchemy import Engine
 
 from garant.time import DAY, HOUR, MINUTE
-from services.sla.figures.measured_outages import list_outages
+from services.audit.figures.measured_outages import list_outages
 from services.sla.projections.measures.timeline import Timeline
 from services.sla.projections.states.state_confirmation import Effects, TargetStatus, apply_slot, end_status
 from services.status.history.projection import PageProjection

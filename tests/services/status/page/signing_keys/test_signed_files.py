@@ -19,7 +19,7 @@ from garant.client.status.account_month import GET_PORTAL_MONTH
 from garant.client.status.evidence import GET_OWN_EVIDENCE, wait_for_evidence
 from garant.errors import Conflict, OperatorError, Unavailable
 from garant.events import ClockAdvanced
-from services.status.evidence import builder
+from services.audit.evidence import builder
 from services.status.evidence.key_records import read_keys
 from services.status.evidence.signer import Signer, list_public_keys
 from services.status.tables import signing_keys

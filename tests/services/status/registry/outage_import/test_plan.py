@@ -14,14 +14,14 @@ from cli.outages.credit_report import print_credits
 from garant.events.codec import encode
 from garant.terms import Exact
 from garant.time import DAY, HOUR, MINUTE
-from services.sla.audit.credit_preview import preview_partition
-from services.sla.audit.outage_import.batches import divide_into_batches
-from services.sla.audit.outage_import.plan import KeptSpan, plan_import
-from services.sla.audit.outage_import.run import correction_event
-from services.sla.audit.outage_import.spans import ObservedSpan
+from services.audit.previews.credit_preview import preview_partition
 from services.sla.projections.measures.subscriptions import all_targets
 from services.status.pages.feeds import _subjects
+from services.status.registry.outage_import.batches import divide_into_batches
+from services.status.registry.outage_import.plan import KeptSpan, plan_import
+from services.status.registry.outage_import.run import correction_event
 from services.status.subscribers.announcements import find_announcements
+from shared.imports.outages.spans import ObservedSpan
 from tests.services.sla.kit.held_batches import restarted, wait
 from tests.services.sla.kit.story import (
     Story,

@@ -11,7 +11,7 @@ from garant.events.codec import encode
 from garant.events.terms import terms_event
 from garant.terms import BUILT_IN, BUILT_IN_UPTIME, Maintenance, MaintenanceLimit, Plan, Tiers
 from garant.time import DAY, HOUR, MINUTE
-from services.sla.figures.budgets import budget_of
+from services.audit.budgets.budgets import budget_of
 from services.status.history.component_history import page_time, refresh_month
 from services.status.history.figures import decides_credits
 from services.status.history.projection import ProjectionState

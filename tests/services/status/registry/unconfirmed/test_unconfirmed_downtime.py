@@ -10,12 +10,12 @@ from msgspec.structs import replace
 from garant.events import Check, Evidence, LocationConfigured, TargetConfigured
 from garant.terms import Exact
 from garant.time import DAY, MINUTE
+from services.audit.figures.unconfirmed_credits import rest_on_monitors
 from services.console.screens.credits.explanation import _list_reporters
 from services.status.history.snapshot import decode_snapshot, encode_snapshot, open_projection
 from services.status.history.target_history import forget_before, staff_corrections
 from services.status.targets.latest_results import LatestResult, LatestResults
 from services.status.unconfirmed.api import unconfirmed_routes
-from services.status.unconfirmed.credits import rest_on_monitors
 from services.status.unconfirmed.downtime import find_reported_spans
 from services.status.unconfirmed.watch import MonitorWatch, judge_votes
 from shared.locations.monitors import NO_SIGN_OF_LIFE, REPEATS_STOPPED

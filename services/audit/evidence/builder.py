@@ -1,0 +1,78 @@
+"""Builds evidence files, one at a time and in a separate process, because each needs a replay of a whole
+journal partition."""
+
+from __future__ import annotations
+
+import resource
+from collections.abc import Iterator
+from functools import partial
+from time import monotonic
+
+import structlog
+
+from garant.errors import Conflict, Unavailable
+from services.audit.evidence.replay_file import Evidence, EvidenceDiffers, NoHistory, make_evidence
+from services.audit.replay.replica import JournalReplica
+from services.audit.replay.worker_processes import ProcessKilled, run_tasks
+from services.sla.checkpoints.memory import spare_bytes
+from services.sla.runtime.journal import KafkaJournal
+from shared.runtime.background_tasks import BackgroundTask, BackgroundTasks
+from shared.settings import KafkaSettings
+
+log = structlog.get_logger()
+
+_KEPT_MOST = 20
+_WAIT_S = 5.0
+"""How long a request waits for a build. A build can take minutes, and proxies end a request long before."""
+
+
+class _Build(BackgroundTask):
+    evidence: Evidence | None = None
+    began = 0.0
+    error: type[Exception] = Unavailable
+
+
+class EvidenceBuilder:
+    """Builds and caches evidence files. A cached file is rebuilt once the journal has grown. The old file
+    would lack the new entries, so a customer could not compare it with a new statement."""
+
+    def __init__(self, kafka: KafkaSettings, replica: JournalReplica) -> None:
+        self._kafka, self._replica = kafka, replica
+        self._builds = BackgroundTasks[_Build]("evidence", _KEPT_MOST, 1)
+        self._changed_at = 0.0
+        replica.listen(self._note_change)
+
+    def get(self, account: str, waited_s: float = 0) -> Evidence | None:
+        """Returns the account's unsigned evidence file, or None while it is being built. A caller that polls
+        passes the seconds since its first request as `waited_s`. The file has everything recorded before that
+        request. Raises Conflict if there can be no file, and Unavailable if the build fails."""
+        asked_at = monotonic() - waited_s
+        request = partial(self._builds.request, account, _Build, partial(self._build, account))
+        build = request(wait_s=_WAIT_S)
+        if build.evidence and build.began < asked_at and not self._is_current(build.began):
+            build = request(again=True, wait_s=_WAIT_S)
+        if build.problem:
+            log.warning("evidence.failed", account=account, error=build.problem)
+            raise build.error(build.problem)
+        return build.evidence
+
+    def _is_current(self, began: float) -> bool:
+        return self._replica.problem is None and began > self._changed_at
+
+    def _note_change(self, *_: object) -> None:
+        self._changed_at = monotonic()
+
+    def _build(self, account: str, build: _Build) -> None:
+        build.began = monotonic()
+        try:
+            [(_, build.evidence), _] = run_tasks([partial(_replay, self._kafka, account)], 2, (__name__,))
+        except (NoHistory, EvidenceDiffers) as error:
+            build.error, build.problem = Conflict, str(error)
+        except MemoryError, ProcessKilled:
+            build.problem = "The status service's replay was cut short. Check its memory limit."
+
+
+def _replay(kafka: KafkaSettings, account: str) -> Iterator[Evidence]:
+    if (spare := spare_bytes()) is not None:  # at the container's limit the service would be killed, too
+        resource.setrlimit(resource.RLIMIT_DATA, (spare + 1, spare + 1))  # Linux ignores a limit of 0
+    yield make_evidence(KafkaJournal(kafka), account)

@@ -1,0 +1,1 @@
+"""What an event would do to credits, before it is published."""

@@ -1,0 +1,63 @@
+"""Asks billing what a preview of credits needs to know: whether all subscriptions are published, which
+credits billing would hold, and which credits would become payable."""
+
+from __future__ import annotations
+
+import time
+
+from msgspec.structs import replace
+
+from garant.client import ServiceClient
+from garant.client.billing.credits import PREVIEW_LIMITS
+from garant.errors import OperatorError
+from garant.money import format_amount, parse_amount
+from services.audit.previews.claim_preview import confirm_deadlines
+from services.audit.previews.credit_preview import CreditPreview
+
+_WAIT_S = 30.0
+
+
+def wait_for_subscriptions(billing: ServiceClient, wait_s: float = _WAIT_S) -> int | None:
+    """Waits up to `wait_s` for billing to publish its subscription changes: a preview only sees what is on
+    Kafka. Returns how many events are still unpublished, or None if billing cannot be asked."""
+    deadline = time.monotonic() + wait_s
+    try:
+        while True:
+            missing = billing.call(PREVIEW_LIMITS, body={"revisions": []}).unpublished_events
+            if not missing or time.monotonic() >= deadline:
+                return missing
+            time.sleep(0.2)
+    except OperatorError:
+        return None
+
+
+def mark_held(billing: ServiceClient, preview: CreditPreview) -> CreditPreview:
+    """Returns the preview, marked with the credits that billing would hold today and the amounts that would
+    become payable. If billing cannot be asked, `knows_holds` stays False."""
+    preview = confirm_deadlines(billing, preview)
+    revisions = [
+        [each.account, each.credit, each.currency, format_amount(each.amount)] for each in preview.revisions
+    ]
+    booked = {one.credit for one in preview.revisions if one.revision > 1}
+    conditions = {
+        one.credit: [format_amount(one.after), one.needs_claim, one.claim_until, one.forfeits]
+        for one in preview.changes
+        if one.credit in booked and one.after
+    }
+    body = {"revisions": revisions} | ({"conditions": conditions} if conditions else {})
+    try:
+        answer = billing.call(PREVIEW_LIMITS, body=body) if revisions else PREVIEW_LIMITS.read({"held": []})
+    except OperatorError:
+        return preview
+    held, unclaimed, changes = set(answer.held), answer.unclaimed, []
+    for one in preview.changes:
+        needs_claim, is_expired = one.needs_claim, one.is_expired
+        if one.credit in unclaimed:
+            needs_claim, is_expired = unclaimed[one.credit] is not None, unclaimed[one.credit] == "expired"
+        payable = int(parse_amount(answer.payable.get(one.credit, "0"))) if one.before else 0
+        # A credit that needs a claim uses up the limits when it is booked, but is held only once claimed.
+        needs_review = (one.is_due_to_gaps or one.is_imported or not one.is_promised) and one.after > 0
+        is_held = (one.credit in held or needs_review) and not needs_claim
+        marked = replace(one, held=is_held, needs_claim=needs_claim, is_expired=is_expired, payable=payable)
+        changes.append(replace(marked, deducted=int(parse_amount(answer.deducted.get(one.credit, "0")))))
+    return replace(preview, changes=changes, knows_holds=True)

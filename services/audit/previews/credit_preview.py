@@ -1,0 +1,409 @@
+"""Previews the credits that events would cause, before the events are published. The SLA projection applies
+them to a copy of the present history. Nothing is published or stored."""
+
+from __future__ import annotations
+
+import time
+from collections import defaultdict
+from collections.abc import Iterable, Sequence
+from datetime import date
+from typing import Any, Literal
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from garant.events import (
+    CreditCause,
+    CreditGranted,
+    EmittedEvent,
+    Event,
+    EventRejected,
+    JournalPosition,
+    QuotaWarned,
+)
+from garant.events.codec import encode, encode_entry
+from services.audit.figures.period_figures import month_of_credit, period_figures, rights_to_terminate
+from services.audit.figures.present_timelines import forecast_timeline
+from services.audit.replay.present_history import PresentHistories, open_histories
+from services.sla.projections.engine import credits
+from services.sla.projections.engine.history import History
+from services.sla.projections.engine.sla_projection import SlaProjection
+from services.sla.projections.measures.availability import SubscriptionView
+from services.sla.projections.measures.credit_copies import copy_credits
+from services.sla.projections.measures.periods import month_name, period_of
+from services.sla.projections.measures.subscriptions import all_targets
+from services.sla.projections.measures.timeline import Timeline
+from services.sla.projections.promises.uptime import next_close
+from services.sla.runtime.imported_credits import find_imported
+from services.sla.runtime.renewed_deadlines import apply_entry, renew_at_close
+from shared import calendar
+from shared.figures.gaps import read_basis
+from shared.settings import KafkaSettings
+from shared.terms.credit_periods import is_credit_promised, period_dates, period_length
+from shared.terms.rules import left_out_ms
+
+ChangeKind = Literal["new", "changed", "withdrawn", "temporary", "expected"]
+"""The kind of change to a credit. Two kinds need explaining:
+
+- temporary: one event raises the credit, and a later one takes that back.
+- expected: the credit's month is still open. It is granted at the close, if the targets stay up from now on.
+"""
+
+ComingOutage = tuple[str, int, int]
+"""A target, and the start and end (ms) of a time in which it is expected to be down."""
+
+
+class CreditChange(Struct, frozen=True):
+    """A credit's total `before` and `after` the previewed events, and its `highest` in between (hundredths).
+
+    - `month` is like "2026-11". For a longer period, it is the last month.
+    - `is_due_to_gaps`: the credit would be smaller if gaps in monitoring counted as uptime.
+    - `held`: billing would hold the credit back, because of such gaps, a daily limit, `is_promised` or
+      `is_imported`.
+    - `has_ended`: the subscription has ended, so no invoice will deduct the credit.
+    - `needs_claim`: the customer has to ask for the credit, by the local date `claim_until` if that is set.
+    - `is_expired`: that date has passed without a claim.
+    - `forfeits`: what is left of the credit is written off when the subscription ends.
+    - `payable`: the amount that becomes payable because these conditions change. It is negative if an amount
+      that was payable needs a claim again.
+    """
+
+    account: str
+    subscription: str
+    credit: str
+    cause: CreditCause
+    period: str
+    month: str
+    currency: str
+    before: int
+    after: int
+    highest: int
+    kind: ChangeKind
+    uptime_percent: str | None = None
+    is_due_to_gaps: bool = False
+    held: bool = False
+    has_ended: bool = False
+    needs_claim: bool = False
+    claim_until: str | None = None
+    is_expired: bool = False
+    forfeits: bool = False
+    payable: int = 0
+    is_promised: bool = True
+    """False if the credit rests only on built-in terms that never applied. Billing holds it back."""
+    limited_by: str | None = None
+    """The rule, "cap" or "minimum", that makes `after` less than the earned amount. None if neither does."""
+    deducted: int = 0
+    """For a credit that decreases, how much of it was already deducted or paid out."""
+    is_imported: bool = False
+    """Whether more money comes of imported downtime. Billing holds it until staff say whether it is paid."""
+
+    @property
+    def is_automatic(self) -> bool:
+        """Whether the customer gets the whole credit without a claim, even after the subscription ends."""
+        return not (self.needs_claim or self.forfeits)
+
+    @property
+    def pays_more(self) -> bool:
+        """Whether the customer gets more money that needs no claim or review, and cannot be forfeited."""
+        is_owed = self.is_promised and not self.is_imported
+        return is_owed and self.is_automatic and max(self.difference, self.payable) > 0
+
+    @property
+    def is_written_off(self) -> bool:
+        return self.forfeits and self.has_ended
+
+    @property
+    def difference(self) -> int:
+        return self.after - self.before
+
+    @property
+    def overpaid(self) -> int:
+        """How much of the decrease the customer has already received. An overpayment left by an earlier
+        correction is not counted again."""
+        return max(min(self.deducted, self.before) - self.after, 0)
+
+
+class TerminationChange(Struct, frozen=True, order=True):
+    """A right to terminate that the events would give or take away, for the period that ends with `month`."""
+
+    account: str
+    subscription: str
+    month: str
+    may_terminate: bool
+
+
+class CurrencyTotal(Struct):
+    """The sum of the previewed changes in one currency (hundredths). `difference` is the net change. Of that,
+    billing would hold back `held`, `on_claim` needs a claim, and `expired` can no longer be claimed.
+    `expected` is a separate forecast for periods that are still open."""
+
+    currency: str
+    difference: int = 0
+    held: int = 0
+    expected: int = 0
+    on_claim: int = 0
+    expired: int = 0
+    payable: int = 0
+    """Existing credit that becomes payable, as it no longer needs a claim or is no longer written off."""
+    unclaimed_again: int = 0
+    overpaid: int = 0
+    """The part of the decreases that was already deducted or paid out."""
+
+
+class CreditPreview(Struct, frozen=True):
+    """The effects that some events would have on credits, if they were published.
+
+    - `changes` are sorted by account and month, and `revisions` in the order in which billing would get them.
+    - `rejected` has the reasons why events would be rejected.
+    - `unrecorded` counts the published events that are not in the journal yet. The preview includes them.
+    - `knows_holds` says whether billing was asked which credits it would hold.
+    - `quota_warnings` would be emailed to customers, one for each subscription.
+    - `renewals` maps a revision's journal position to a new claim deadline, which billing may refuse.
+    """
+
+    changes: list[CreditChange] = []
+    revisions: list[CreditGranted] = []
+    rejected: list[str] = []
+    unrecorded: int = 0
+    knows_holds: bool = False
+    quota_warnings: list[QuotaWarned] = []
+    terminations: list[TerminationChange] = []
+    renewals: dict[JournalPosition, date] = {}
+
+    @property
+    def credited(self) -> set[str]:
+        """The subscriptions that would get more credit without a claim. Credit that is forfeited at the end
+        counts too: if an earlier invoice could have deducted that credit, billing refunds it."""
+        return {change.subscription for change in self.changes if replace(change, forfeits=False).pays_more}
+
+    @property
+    def totals(self) -> list[CurrencyTotal]:
+        totals: dict[str, CurrencyTotal] = {}
+        for change in self.changes:
+            total = totals.setdefault(change.currency, CurrencyTotal(change.currency))
+            if change.kind == "expected":
+                total.expected += change.difference
+            else:
+                total.difference += change.difference
+                total.held += max(change.difference, 0) if change.held else 0
+                if change.is_expired:
+                    total.expired += max(change.difference, 0)
+                elif change.needs_claim:
+                    total.on_claim += max(change.difference, 0)
+                total.payable += max(change.payable, 0)
+                total.unclaimed_again += max(-change.payable, 0)
+                total.overpaid += change.overpaid
+        return [totals[currency] for currency in sorted(totals)]
+
+    @property
+    def expects_quarter(self) -> bool:
+        """Whether any expected change belongs to an open quarter or year, rather than a month."""
+        return any(one.kind == "expected" and period_length(one.period) != "month" for one in self.changes)
+
+    @property
+    def due_to_gaps(self) -> list[CreditChange]:
+        """The credits that rise only because so little of their month was measured."""
+        return [change for change in self.changes if change.is_due_to_gaps and change.difference > 0]
+
+    @property
+    def imported(self) -> list[CreditChange]:
+        """The credits for which staff will have to say whether they were paid before Garant."""
+        return [change for change in self.changes if change.is_imported and not change.is_expired]
+
+    @property
+    def refunded(self) -> list[CreditChange]:
+        """The credits for which billing issues and emails a credit note."""
+        return [change for change in self.changes if change.has_ended and change.pays_more]
+
+
+def preview_credits(
+    settings: KafkaSettings, events: Sequence[Event], now: int | None = None
+) -> CreditPreview:
+    """Returns the changes to credits if `events` were published in this order at `now` (ms). Raises
+    OperatorError if the journal cannot be read."""
+    with open_histories(settings) as histories:
+        return preview_on(histories, events, now or time.time_ns() // 1_000_000)
+
+
+def preview_on(histories: PresentHistories, events: Sequence[Event], now: int) -> CreditPreview:
+    """Previews `events` on histories that are already open. Reads only the partitions that they concern."""
+    accounts = [getattr(event, "account", None) for event in events]
+    homes = [None if account is None else histories.partition_of(account) for account in accounts]
+    partitions = {home for home in homes if home is not None}
+    partitions |= histories.partitions_depending_on(_named(events, "target"))
+    if any(_concerns_all(event) for event in events):
+        partitions = set(histories.partitions)
+    parts, unrecorded = [], 0
+    for partition in sorted(partitions):
+        projection, waiting = histories.read(partition, now)
+        own = [event for event, home in zip(events, homes, strict=True) if home in (None, partition)]
+        parts.append(preview_partition(projection, own, now))
+        unrecorded += waiting
+    return CreditPreview(
+        sorted((change for part in parts for change in part.changes), key=_by_customer),
+        [revision for part in parts for revision in part.revisions],
+        list(dict.fromkeys(reason for part in parts for reason in part.rejected)),
+        unrecorded,
+        quota_warnings=[warning for part in parts for warning in part.quota_warnings],
+        terminations=sorted(one for part in parts for one in part.terminations),
+        renewals={at: day for part in parts for at, day in part.renewals.items()},
+    )
+
+
+def preview_partition(
+    projection: SlaProjection, events: Sequence[Event], now: int, coming: Sequence[ComingOutage] = ()
+) -> CreditPreview:
+    """Previews `events` on one partition. This changes `projection`, so discard it afterwards. The forecast
+    after the events includes the `coming` outages."""
+    history = projection.history
+    if not any(getattr(event, "batch", None) for event in events):
+        projection.release_corrections()  # keep a running import's effects out of the preview
+    through = max([now, *(end - 1 for _, _, end in coming)])
+    expected_before = _expected_credits(history, events, now, through)
+    rights_before = rights_to_terminate(history)
+    emitted, renewals = list[EmittedEvent](), dict[JournalPosition, date]()
+    for event in events:
+        caused, renewed = apply_entry(projection, history.position + 1, encode_entry(now, encode(event)))
+        emitted += [each for each, _ in caused]
+        renewals |= renewed
+    emitted += projection.release_corrections()  # they apply anyway once the wait for another batch ends
+    revisions = [each for each in emitted if isinstance(each, CreditGranted)]
+    by_credit: dict[str, list[CreditGranted]] = defaultdict(list)
+    for revision in revisions:
+        by_credit[revision.credit].append(revision)
+    changes = [change for each in by_credit.values() if (change := _granted_change(history, each))]
+    last_days = {each.credit: renewals[each.journal] for each in revisions if each.journal in renewals}
+    changes = [_renew(change, last_days.get(change.credit)) for change in changes]
+    # A revision of 0 changes the conditions, which can make the credit payable.
+    raised = (each[-1] for each in by_credit.values() if sum(one.amount for one in each) >= 0)
+    imported = {each.credit for each in find_imported(history, raised) if isinstance(each, CreditGranted)}
+    changes = [replace(one, is_imported=True) if one.credit in imported else one for one in changes]
+    expected_after = _expected_credits(history, events, now, through, coming)
+    for credit, change in (expected_before | expected_after).items():
+        before = expected_before[credit].after if credit in expected_before else 0
+        after = change.after if credit in expected_after else 0
+        change = change if after else replace(change, limited_by=None)
+        if before != after and change.is_promised:
+            changes.append(replace(change, before=before, after=after, highest=max(before, after)))
+    today = calendar.local_date(now, history.terms.zone)
+    ended = {name for name, one in history.subscriptions.items() if (one.ends_on or date.max) <= today}
+    changes = [
+        replace(change, has_ended=change.subscription in ended, is_expired=_is_expired(change, today))
+        for change in changes
+    ]
+    rejected = [each.reason for each in emitted if isinstance(each, EventRejected)]
+    warnings = _emailed_warnings(history, emitted, now)
+    rights = rights_to_terminate(history)
+    terminations = sorted(TerminationChange(*one, one in rights) for one in rights ^ rights_before)
+    changes.sort(key=_by_customer)
+    return CreditPreview(
+        changes, revisions, rejected, quota_warnings=warnings, terminations=terminations, renewals=renewals
+    )
+
+
+def _renew(change: CreditChange, until: date | None) -> CreditChange:
+    return replace(change, claim_until=max(str(until), change.claim_until or "")) if until else change
+
+
+def _is_expired(change: CreditChange, today: date) -> bool:
+    """Whether a new credit is past its claim deadline. Always False for an existing credit, because only
+    billing knows whether it was claimed."""
+    return not change.before and date.fromisoformat(change.claim_until or "9999-12-31") < today
+
+
+def _emailed_warnings(history: History, emitted: Iterable[EmittedEvent], now: int) -> list[QuotaWarned]:
+    """Returns the quota warnings that support would email: for each subscription, the highest threshold that
+    is still reached, in a quota year that is not over."""
+    today, last = calendar.local_date(now, history.terms.zone), {}
+    for event in emitted:
+        if type(event) is QuotaWarned and history.terms.is_promised_on(event.year_starts_on):
+            subscription, year = history.subscriptions[event.subscription], event.year_starts_on
+            until = min(calendar.add_months(year, 12), subscription.ends_on or date.max)
+            if today < until and event.percent in subscription.quota_years[year].warned_percents:
+                last[event.subscription] = event
+    return list(last.values())
+
+
+def _granted_change(history: History, revisions: Sequence[CreditGranted]) -> CreditChange | None:
+    """Combines the revisions of one credit into one change. Returns None if they have no net effect and never
+    raised the total. A revision of 0 counts as an effect: it changes a condition such as a claim deadline."""
+    last = revisions[-1]
+    before, highest = revisions[0].total - revisions[0].amount, max(each.total for each in revisions)
+    kind: ChangeKind = "new" if not before else "changed" if last.total else "withdrawn"
+    if before == last.total and not (before and any(each.amount == 0 for each in revisions)):
+        if highest <= before:
+            return None
+        kind = "temporary"
+    view = SubscriptionView(history.subscriptions[last.subscription], history.targets, history.terms)
+    return _change(view, last, before, max(before, highest), kind)
+
+
+def _change(
+    view: SubscriptionView, credit: CreditGranted, before: int, highest: int, kind: ChangeKind
+) -> CreditChange:
+    ids = credit.account, credit.subscription, credit.credit
+    month, percent, is_due_to_gaps = (
+        month_of_credit(credit, view.zone, view.subscription.ends_on),
+        None,
+        False,
+    )
+    if (dates := period_dates(credit.period)) is not None:
+        figures, uptime = period_figures(view, credit.period), view.terms_of(dates[0]).terms.uptime
+        percent = figures.uptime_percent
+        if (basis := read_basis(credit, view.terms_of(dates[0]).terms)) is not None:
+            measurable_ms = figures.window_ms - left_out_ms(figures.excluded_ms, uptime)
+            is_due_to_gaps = not basis.is_earned_by(figures.down_ms, measurable_ms)
+    amounts = before, int(credit.total), int(highest)
+    change = CreditChange(
+        *ids, credit.cause, credit.period, month, credit.currency, *amounts, kind, percent, is_due_to_gaps
+    )
+    claim, forfeits = credit.calculation.get("claim"), credit.calculation.get("at_end") == "forfeited"
+    return replace(
+        change,
+        needs_claim=claim is not None,
+        claim_until=claim and claim["until"],
+        forfeits=forfeits,
+        limited_by=next((name for name in ("cap", "minimum") if name in credit.calculation), None),
+        is_promised=is_credit_promised(view.terms, credit.period, view.subscription.starts_on),
+    )
+
+
+def _expected_credits(
+    history: History, events: Sequence[Event], now: int, through: int, coming: Sequence[ComingOutage] = ()
+) -> dict[str, CreditChange]:
+    """Forecasts the uptime credits of the open periods that begin by `through` (ms), by credit id. Assumes
+    that monitored targets are up from `now` on, except in the `coming` outages. Covers only the subscriptions
+    that `events` concern."""
+    targets, names = _named(events, "target"), _named(events, "subscription")
+    concerns_all = any(_concerns_all(event) for event in events)
+    last_day = calendar.local_date(through, history.terms.zone)
+    timelines: dict[str, Timeline] = {}
+    cache: dict[Any, Any] = {}
+    expected = {}
+    for name, subscription in history.subscriptions.items():
+        own = all_targets(subscription)
+        if not (concerns_all or name in names or own & targets):
+            continue
+        for target in own - timelines.keys():
+            outages = [(start, end) for down, start, end in coming if down == target]
+            timelines[target] = forecast_timeline(history.targets.get(target) or Timeline(), now, outages)
+        view = SubscriptionView(copy_credits(subscription), timelines, history.terms, cache)
+        while (closing := next_close(view)) is not None and period_of(view, closing[1])[0] <= last_day:
+            periods = month_name(closing[1]), view.period(closing[1]).name
+            for each in credits.on_due(view, closing[0]):
+                if isinstance(each, CreditGranted) and each.period in periods:
+                    until = renew_at_close(view, each, closing[0] - 1, closing[0])
+                    expected[each.credit] = _renew(_change(view, each, 0, each.total, "expected"), until)
+    return expected
+
+
+def _named(events: Iterable[Event], field: str) -> set[str]:
+    return {getattr(event, field) for event in events if hasattr(event, field)}
+
+
+def _concerns_all(event: Event) -> bool:
+    return not hasattr(event, "account") and not hasattr(event, "target")
+
+
+def _by_customer(change: CreditChange) -> tuple[str, str, str]:
+    return change.account, change.month, change.credit

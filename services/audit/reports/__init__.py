@@ -1,0 +1,1 @@
+"""The report on uptime, credits and support, by month and by customer."""

@@ -1,0 +1,216 @@
+"""Replays the history twice, under the real terms and under other terms, and compares credits and missed
+deadlines. Nothing is published or stored."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from datetime import date
+from functools import partial
+from typing import TYPE_CHECKING, Protocol
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from garant.errors import OperatorError
+from garant.events import (
+    CreditGranted,
+    DeadlineLifted,
+    EmittedEvent,
+    ResponseLate,
+    ResponseMet,
+    ResponseMissed,
+    TermsPublished,
+)
+from garant.terms import Terms
+from services.audit.figures.period_figures import month_of_credit, rights_to_terminate
+from services.audit.figures.responses import promised_due_at, resolution_of
+from services.audit.replay.partition_replay import replay_batches, useful_processes
+from services.audit.replay.worker_processes import run_tasks
+from services.sla.projections.engine.history import History
+from shared.calendar import local_date
+from shared.terms.credit_periods import is_credit_promised
+from shared.terms.versions import TermsRejected, TermsVersion, TermsVersions, publish_terms
+
+if TYPE_CHECKING:  # a file is replayed without a Kafka client
+    from services.sla.runtime.journal import Journal
+
+
+class Progress(Protocol):
+    def expect(self, total: int) -> None:
+        """Sets the total number of events to replay."""
+
+    def advance(self, events: int) -> None:
+        """Counts events that have been replayed."""
+
+
+class TermsUnusable(OperatorError):
+    """The terms to compare are not valid for publishing, lack the requested plan, or change the time zone."""
+
+
+class Figures(Struct):
+    """Totals under one set of terms. `credits` is in hundredths; `missed` counts missed first responses."""
+
+    credits: int = 0
+    missed: int = 0
+    late_credits: int = 0
+    """The part of `credits` that is for late responses."""
+    missed_resolutions: int = 0
+    termination_rights: int = 0
+
+
+OPTIONAL_FIGURES = ("late_credits", "missed_resolutions", "termination_rights")
+"""The names of the figures that occur only under some terms."""
+
+
+Key = tuple[str, str, str]
+"""The key of a comparison's row: a month like "2026-11", an account and a currency."""
+FiguresByKey = dict[Key, Figures]
+
+
+class Comparison(Struct, frozen=True):
+    """The figures of one month, account and currency, under the real terms and under the compared terms."""
+
+    month: str
+    account: str
+    currency: str
+    before: Figures
+    after: Figures
+
+
+def sum_optional_figures(comparisons: Sequence[Comparison]) -> Iterator[tuple[str, int, int]]:
+    """Yields each nonzero figure of `OPTIONAL_FIGURES`, summed under the real and the compared terms."""
+    for name in OPTIONAL_FIGURES:
+        before = sum(getattr(each.before, name) for each in comparisons)
+        after = sum(getattr(each.after, name) for each in comparisons)
+        if before or after:
+            yield name, before, after
+
+
+class OverruledTerms(TermsVersions, kw_only=True):
+    """The published terms, with `overruling` replacing them from its `effective_on` date onwards."""
+
+    overruling: TermsVersion
+
+    def on(self, day: date) -> TermsVersion:
+        return self.overruling if day >= self.overruling.effective_on else super().on(day)
+
+    def since(self, day: date) -> list[TermsVersion]:
+        """The versions in force on the local date `day` or later."""
+        published = [one for one in super().since(day) if one.effective_on < self.overruling.effective_on]
+        return [*published, self.overruling]
+
+    def numbered(self, number: int) -> TermsVersion:
+        return self.overruling if number == self.overruling.number else super().numbered(number)
+
+
+def overrule_terms(published: TermsPublished, plan: str | None = None) -> TermsVersion:
+    """Returns the terms version that overrules the published terms in a comparison. With `plan`, every
+    subscription is treated as having that plan. Raises TermsUnusable."""
+    terms = published.terms
+    if plan is not None:
+        if plan not in terms.plans:
+            raise TermsUnusable(
+                f"These terms have no plan {plan}; they have {', '.join(terms.plans) or 'none'}."
+            )
+        terms = _for_everybody(terms, plan)
+    try:
+        publish_terms(TermsVersions(), published, 0)
+    except TermsRejected as error:
+        raise TermsUnusable(f"These terms cannot be published: {error}") from None
+    is_to_come = published.effective_on > date.today()  # noqa: DTZ011 - a day more or less does not matter
+    since = date.min if is_to_come else published.effective_on
+    return TermsVersion(published.version, since, terms, -1)
+
+
+def _for_everybody(terms: Terms, plan: str) -> Terms:
+    """Returns terms in which the rules of `plan` apply to everybody. Only `bridge_hours` is kept from the
+    base terms, because a plan never overrides it."""
+    own = terms.for_plan(plan)
+    if own.uptime is None:
+        return own
+    return replace(own, uptime=replace(own.uptime, bridge_hours=terms.bridge_hours))
+
+
+def compare_terms(
+    journal: Journal, terms: TermsVersion, progress: Progress, processes: int | None = None
+) -> list[Comparison]:
+    """Replays every partition of the journal as it was and with `terms`, and returns the figures by month,
+    account and currency."""
+    sizes = journal.partition_sizes()
+    entries = 2 * sum(sizes.values())
+    progress.expect(entries)
+    tasks = [
+        partial(sum_up_partition, journal, partition, overruling)
+        for partition in sorted(sizes)
+        for overruling in (None, terms)
+    ]
+    figures = FiguresByKey(), FiguresByKey()
+    for number, result in run_tasks(tasks, processes or useful_processes(len(tasks), entries)):
+        if isinstance(result, int):
+            progress.advance(result)
+        elif result is not None:
+            figures[number % 2].update(result)  # no account is in two partitions
+    before, after = figures
+    return [
+        Comparison(*key, before.get(key, Figures()), after.get(key, Figures()))
+        for key in sorted(before.keys() | after.keys())
+    ]
+
+
+def sum_up_partition(
+    journal: Journal, partition: int, overruling: TermsVersion | None
+) -> Iterator[int | FiguresByKey]:
+    """Replays a partition, with the `overruling` terms if given. Yields entry counts as progress, and finally
+    the figures. Raises TermsUnusable if those terms have a different time zone."""
+    history = History(partition=partition)
+    if overruling is not None:
+        history.terms = OverruledTerms(overruling=overruling)
+    figures: FiguresByKey = defaultdict(Figures)
+    credits: dict[str, CreditGranted] = {}
+    missed: dict[str, Key] = {}
+    for entries, emitted in replay_batches(journal, history):
+        for event, _ in emitted:
+            _count(history, event, credits, missed)
+        yield entries
+    zone = history.terms.zone  # read after the replay: the first terms may follow the first subscription
+    if overruling is not None and history.subscriptions and overruling.terms.zone != zone:
+        raise TermsUnusable(
+            f"The time zone is {zone} and cannot be changed to {overruling.terms.zone}. Set zone to {zone}; "
+            "support.zone can give the opening hours another one."
+        )
+    for credit in credits.values():
+        its = history.subscriptions[credit.subscription]
+        if is_credit_promised(history.terms, credit.period, its.starts_on):
+            of_month = figures[month_of_credit(credit, zone, its.ends_on), credit.account, credit.currency]
+            of_month.credits += credit.total
+            of_month.late_credits += credit.total if credit.cause == "response" else 0
+    for ticket, key in missed.items():
+        figures[key].missed += promised_due_at(history.tickets[ticket], history.terms) is not None
+    for one in history.tickets.values():
+        if (resolution := resolution_of(one)) and resolution.outcome in ("late", "missed"):
+            currency = history.subscriptions[one.subscription].currency
+            figures[_month(history, one.received_at), one.account, currency].missed_resolutions += 1
+    for account, subscription, month in rights_to_terminate(history):
+        figures[month, account, history.subscriptions[subscription].currency].termination_rights += 1
+    yield {key: each for key, each in figures.items() if each != Figures()}
+
+
+def _count(
+    history: History, event: EmittedEvent, credits: dict[str, CreditGranted], missed: dict[str, Key]
+) -> None:
+    """Collects a replayed event for the totals. `credits` keeps each credit's last revision. `missed` maps
+    each ticket with a missed first response to its month of receipt, account and currency."""
+    match event:
+        case CreditGranted():
+            credits[event.credit] = event
+        case ResponseMissed() | ResponseLate():
+            currency = history.subscriptions[event.subscription].currency
+            received_at = history.tickets[event.ticket].received_at
+            missed[event.ticket] = _month(history, received_at), event.account, currency
+        case ResponseMet() | DeadlineLifted(deadline="response"):  # either can take back a miss
+            missed.pop(event.ticket, None)
+
+
+def _month(history: History, instant: int) -> str:
+    return f"{local_date(instant, history.terms.zone):%Y-%m}"

@@ -1,1 +1,0 @@
-"""Figures that are computed on request and not published as events: open periods, customers, whole years."""

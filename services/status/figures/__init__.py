@@ -1,1 +1,0 @@
-"""Customers' figures for staff, for billing and for the portal, from a replica of the SLA projection."""

@@ -1,0 +1,1 @@
+"""What staff declare: terms, targets, locations, maintenance, corrections and imported outages."""
