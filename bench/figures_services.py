@@ -39,15 +39,15 @@ from services.billing.statements.sources import Sources
 from services.billing.tables import subscription_events
 from services.sla.app import target_states
 from services.status.api import build_api as build_status
-from services.status.history.projection import PageProjection
-from services.status.publishing.event_publisher import EventPublisher
+from services.status.page.history.projection import PageProjection
+from services.status.page.subscribers.webhooks.addresses import AddressRules
+from services.status.registry.targets.api import target_routes
+from services.status.registry.targets.latest_results import LatestResults
+from services.status.registry.targets.measuring import measuring_routes
+from services.status.registry.targets.target_view import TargetViews
+from services.status.registry.terms.api import terms_routes
+from services.status.runtime.event_publisher import EventPublisher
 from services.status.settings import DATABASE
-from services.status.subscribers.webhook_addresses import AddressRules
-from services.status.targets.latest_results import LatestResults
-from services.status.targets.measuring import measuring_routes
-from services.status.targets.routes import target_routes
-from services.status.targets.target_view import TargetViews
-from services.status.terms.api import terms_routes
 from shared.database import read_transaction, write_transaction
 from shared.settings import KafkaSettings
 from shared.topics import TOPIC_OF, UPTIME_CHANGES

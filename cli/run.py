@@ -154,9 +154,9 @@ def status_public(origin: str, port: int | None, folder: Path | None) -> None:
 
     This needs no secret. It copies the pages to GARANT_HOME, and forwards visitors' sign-ups to --origin.
     """
-    from services.status.public.origin_client import Origin
-    from services.status.public.settings import PublicSettings
-    from services.status.public.standalone import serve_copy, serve_folder
+    from services.status.page.server.origin_client import Origin
+    from services.status.page.server.settings import PublicSettings
+    from services.status.page.server.standalone import serve_copy, serve_folder
 
     settings = PublicSettings() if port is None else PublicSettings(port=port)
     _identify("status-public", traced=False)
@@ -181,9 +181,9 @@ def status_web(port: int | None, workers: int, folder: Path | None) -> None:
 
     This needs neither Kafka nor a database. Run it beside `garant run status` to handle more visitors.
     """
-    from services.status.public.static_server import serve_only
+    from services.status.page.content.config import load
+    from services.status.page.server.static_server import serve_only
     from services.status.settings import StatusSettings
-    from services.status.site.config import load
 
     settings = StatusSettings()
     address = settings.public_url or load(settings.config).url

@@ -11,8 +11,8 @@ from pydantic import ValidationError
 from garant.client import STATUS, read_refusal
 from garant.client.status.targets import TargetDetailsResponse, TargetResponse
 from garant.errors import OperatorError
-from services.status.site.config import new_id
-from services.status.targets.checks import describe_checks, merge_checks
+from services.status.page.content.config import new_id
+from services.status.registry.targets.checks import describe_checks, merge_checks
 from shared.locales.mistakes import word_in_english
 from shared.requests.status.targets import NewTarget
 

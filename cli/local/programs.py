@@ -32,8 +32,8 @@ from cli.local.settings import LocalSettings
 from cli.local.supervisor import Program
 from garant.errors import OperatorError
 from services.probe.configuration.agents_file import load
-from services.status.public.settings import PublicSettings
-from services.status.site.config import load as load_page
+from services.status.page.content.config import load as load_page
+from services.status.page.server.settings import PublicSettings
 from shared.security.tokens import service_token
 from shared.settings import RECEIVER_MARKER, KafkaSettings
 from shared.user_input.last_good import last_good

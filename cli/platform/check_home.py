@@ -11,7 +11,7 @@ from pydantic_settings import BaseSettings
 
 from cli.local.settings import ImageSettings
 from services.probe.configuration.agents_file import load as load_probes
-from services.status.site.config import load as load_page
+from services.status.page.content.config import load as load_page
 from shared.runtime import logs
 from shared.runtime.settings_file import SETTINGS_FILE, read_settings_file
 from shared.user_input.words import nearest

@@ -21,7 +21,7 @@ from services.console.portal.settings import PortalSettings
 from services.console.settings import ConsoleSettings
 from services.sla.settings import SlaSettings
 from services.status import settings as status
-from services.status.site.config import load as load_page
+from services.status.page.content.config import load as load_page
 from services.support import settings as support
 from services.support.tables import SUPPORT_DATABASE
 from shared.database import DatabaseConfig

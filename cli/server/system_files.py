@@ -11,7 +11,7 @@ from cli.local.broker_logins import KAFKA_PASSWORDS
 from cli.local.ports import HOST
 from cli.local.settings import LocalSettings
 from garant.errors import OperatorError
-from services.status.public.settings import PublicSettings
+from services.status.page.server.settings import PublicSettings
 from shared.kafka.permissions import user as kafka_user
 from shared.settings import RECEIVER_MARKER, KafkaSettings
 

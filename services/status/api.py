@@ -14,13 +14,13 @@ from sqlalchemy.exc import InterfaceError, OperationalError, ProgrammingError
 
 from garant.errors import InvalidRequest
 from services.status import metrics
-from services.status.incidents.api import incident_routes
+from services.status.page.content.api import page_routes
+from services.status.page.content.config import PageConfig
+from services.status.page.incidents.api import incident_routes
+from services.status.page.subscribers.api import subscriber_routes
+from services.status.page.subscribers.webhooks.addresses import AddressRules
+from services.status.page.subscribers.webhooks.api import webhook_routes
 from services.status.settings import TOKEN
-from services.status.site.api import page_routes
-from services.status.site.config import PageConfig
-from services.status.subscribers.api import webhook_routes
-from services.status.subscribers.subscriber_api import subscriber_routes
-from services.status.subscribers.webhook_addresses import AddressRules
 from services.status.tables import activity
 from shared.activity.api import log_activity
 from shared.database import Clock

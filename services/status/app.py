@@ -30,60 +30,63 @@ from services.audit.replay.follow_journal import follow_journal
 from services.audit.replay.replica import JournalReplica
 from services.audit.reports.api import keep_report_ready, report_routes
 from services.audit.reports.report_store import ReportStore
-from services.status.alerts.alert_api import alert_routes
-from services.status.alerts.alert_delivery import deliver_alerts
-from services.status.alerts.alert_dispatch import AlertDispatcher
+from services.status.alerts.api import alert_routes
+from services.status.alerts.conditions.jobs import ConditionRounds
+from services.status.alerts.delivery import deliver_alerts
+from services.status.alerts.dispatch import AlertDispatcher
 from services.status.api import build_api, only_when
-from services.status.conditions.jobs import ConditionRounds
-from services.status.evidence.signer import Signer
 from services.status.gauges import keep_gauges
-from services.status.history.activity import record_published
-from services.status.history.consumer import EventConsumer
-from services.status.history.snapshot import follow_decisions, open_projection
-from services.status.history.turns import PublishingTurns
 from services.status.impact.api import impact_routes
 from services.status.impact.portal_api import own_incident_routes
 from services.status.impact.report_outages import report_outages
-from services.status.locations.location_view import LocationViews
-from services.status.locations.receiver_marker import keep_receiver_marker
-from services.status.locations.routes import location_routes
-from services.status.maintenance.api import maintenance_routes
-from services.status.public.listening import listen
-from services.status.publishing.event_publisher import EventPublisher
+from services.status.page.api import preview_routes
+from services.status.page.content.config import PageConfig, load_last_good
+from services.status.page.history.consumer import EventConsumer
+from services.status.page.history.snapshot import follow_decisions, open_projection
+from services.status.page.history.target_name import name_of_target
+from services.status.page.origin import PageFeed, serve_origin
+from services.status.page.scopes import keep_scopes
+from services.status.page.server.listening import listen
+from services.status.page.server_process import run_public_process, wait_for_port
+from services.status.page.signing_keys.signer import Signer
+from services.status.page.subscribers.audience import audience_routes
+from services.status.page.subscribers.customer_posts import find_parts
+from services.status.page.subscribers.dispatch import Dispatcher
+from services.status.page.subscribers.forms import build_forms
+from services.status.page.subscribers.notification_delivery import (
+    deliver_customer_posts,
+    deliver_notifications,
+)
+from services.status.page.subscribers.webhooks.addresses import AddressRules
+from services.status.page.subscribers.webhooks.delivery import deliver_calls
+from services.status.page.text_watcher import TextWatcher
+from services.status.page.writer import PageWriter
+from services.status.registry.activity import record_published
+from services.status.registry.locations.api import location_routes
+from services.status.registry.locations.location_view import LocationViews
+from services.status.registry.locations.receiver_marker import keep_receiver_marker
+from services.status.registry.maintenance.api import maintenance_routes
+from services.status.registry.targets.api import target_routes
+from services.status.registry.targets.declared_targets import keep_declared_targets
+from services.status.registry.targets.exclusions import exclusion_routes
+from services.status.registry.targets.in_use import check_unused
+from services.status.registry.targets.latest_results import LatestResults
+from services.status.registry.targets.measuring import measuring_routes
+from services.status.registry.targets.reference_hosts import needs_reference_hosts
+from services.status.registry.targets.target_view import TargetViews
+from services.status.registry.terms.api import terms_routes
+from services.status.registry.turns import PublishingTurns
+from services.status.registry.unconfirmed.api import unconfirmed_routes
+from services.status.registry.unconfirmed.disagreements import disagreement_routes, interval_of
+from services.status.registry.unconfirmed.downtime import ReportedSpan
+from services.status.registry.unconfirmed.watch import MonitorWatch
 from services.status.restore_watch import describe_database
 from services.status.runtime.cancellation import heed_cancellation
-from services.status.runtime.public_process import run_public_process, wait_for_port
+from services.status.runtime.event_publisher import EventPublisher
 from services.status.runtime.short_collections import short_collections
 from services.status.runtime.side_tasks import despite_faults
 from services.status.settings import DATABASE, SUPPORT_TOKEN, TOKEN, StatusSettings
-from services.status.site.config import PageConfig, load_last_good
-from services.status.site.origin import PageFeed, serve_origin
-from services.status.subscribers.audience import audience_routes
-from services.status.subscribers.customer_posts import find_parts
-from services.status.subscribers.dispatch import Dispatcher
-from services.status.subscribers.forms import build_forms
-from services.status.subscribers.notification_delivery import deliver_customer_posts, deliver_notifications
-from services.status.subscribers.webhook_addresses import AddressRules
-from services.status.subscribers.webhook_delivery import deliver_calls
 from services.status.tables import BRANDS
-from services.status.targets.declared_targets import keep_declared_targets
-from services.status.targets.exclusions import exclusion_routes
-from services.status.targets.in_use import check_unused
-from services.status.targets.latest_results import LatestResults
-from services.status.targets.measuring import measuring_routes
-from services.status.targets.reference_hosts import needs_reference_hosts
-from services.status.targets.routes import target_routes
-from services.status.targets.target_name import name_of_target
-from services.status.targets.target_view import TargetViews
-from services.status.terms.api import terms_routes
-from services.status.unconfirmed.api import unconfirmed_routes
-from services.status.unconfirmed.disagreements import disagreement_routes, interval_of
-from services.status.unconfirmed.downtime import ReportedSpan
-from services.status.unconfirmed.watch import MonitorWatch
-from services.status.writing.api import preview_routes
-from services.status.writing.scopes import keep_scopes
-from services.status.writing.text_watcher import TextWatcher
-from services.status.writing.writer import PageWriter
 from shared.database import (
     Clock,
     DatabaseUnusable,

@@ -17,10 +17,10 @@ from services.audit.budgets.budget_book import BudgetBook
 from services.audit.budgets.budgets import BudgetGroup
 from services.sla.projections.measures.timeline import NEVER
 from services.status import metrics
-from services.status.history.consumer import EventConsumer
-from services.status.history.projection import PageProjection
+from services.status.page.history.consumer import EventConsumer
+from services.status.page.history.projection import PageProjection
+from services.status.registry.targets.target_view import TargetViews
 from services.status.runtime.pauses import with_pauses
-from services.status.targets.target_view import TargetViews
 from shared.clock import Clock
 
 Series = Mapping[tuple[str, ...], float]

@@ -8,9 +8,9 @@ from pathlib import Path
 from sqlalchemy import Engine
 
 from services.status import metrics
-from services.status.history.activity import note_lost_activity
+from services.status.page.subscribers.subscriptions import forget_former_subscribers
+from services.status.registry.activity import note_lost_activity
 from services.status.settings import DATABASE, StatusSettings
-from services.status.subscribers.subscriptions import forget_former_subscribers
 from services.status.tables import FORMER_SUBSCRIBERS, activity
 from shared.database import Clock, wall_clock, write_transaction
 from shared.database.outbox_restore import open_stopped_database

@@ -549,8 +549,11 @@ RULES = {
             r"garant\.client|shared\.web\.support_client",
         ),
         (),
-        ("from services.status.terms.api import terms_routes", "from shared.kafka import send_record"),
-        within="services/status/public/",
+        (
+            "from services.status.registry.terms.api import terms_routes",
+            "from shared.kafka import send_record",
+        ),
+        within="services/status/page/server/",
     ),
     "the portal has no staff routes and no producer": Rule(
         uses(

@@ -8,7 +8,7 @@ from datetime import date, timedelta
 
 from garant.events import DowntimeCorrected, MaintenanceAnnounced
 from garant.time import HOUR
-from services.status.history.conditions import public_id
+from services.status.page.history.component_states import public_id
 from shared.calendar import day_start, next_month
 
 _ANY_ZONE_MS = 14 * HOUR

@@ -18,8 +18,8 @@ from cli.format1.databases.old_database import OldDatabase, Values
 from garant.choices import LANGUAGES
 from garant.client.status.incidents import Impact
 from garant.events.codec import decode_event
-from services.status.publishing.idempotency import digest_request
-from services.status.site.model import in_every_language
+from services.status.page.content.model import in_every_language
+from services.status.runtime.idempotency import digest_request
 from shared.requests.status.page import NewIncident, NewUpdate
 from shared.topics import UPTIME_CHANGES
 

@@ -18,7 +18,7 @@ from pathlib import Path
 
 from cli.local.ports import HOST
 from cli.local.settings import LocalSettings
-from services.status.public.settings import PublicSettings
+from services.status.page.server.settings import PublicSettings
 
 OUTER_PORTS = {
     "receiver": ("receiver", 8079),

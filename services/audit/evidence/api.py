@@ -12,7 +12,7 @@ from garant.errors import Conflict, InvalidRequest, OperatorError, Unavailable
 from garant.events.codec import encode
 from services.audit.evidence.builder import EvidenceBuilder
 from services.audit.evidence.replay_file import Evidence
-from services.status.evidence.signer import Signer, list_public_keys
+from services.status.page.signing_keys.signer import Signer, list_public_keys
 from shared.database import read_transaction
 from shared.security.signatures import read_public_keys
 from shared.web.api import AnyId

@@ -18,8 +18,8 @@ from services.audit.figures.ticket_journal import TicketJournal
 from services.audit.figures.under_review import review_consequences, review_month, without_doubts
 from services.audit.replay.replica import JournalReplica
 from services.sla.projections.measures.subscriptions import all_targets
-from services.status.evidence.signer import Signer
-from services.status.unconfirmed.downtime import ReportedSpan
+from services.status.page.signing_keys.signer import Signer
+from services.status.registry.unconfirmed.downtime import ReportedSpan
 from shared.clock import Clock
 from shared.web.api import AnyId
 

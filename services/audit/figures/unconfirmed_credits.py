@@ -17,8 +17,8 @@ from services.sla.projections.measures.credit_copies import copy_credits
 from services.sla.projections.measures.credit_keys import granted_credits
 from services.sla.projections.measures.subscriptions import all_targets
 from services.sla.projections.measures.timeline import NEVER, Timeline, add_correction
-from services.status.history.target_history import TargetHistory
-from services.status.unconfirmed.downtime import ReportedSpan, leave_out_corrected
+from services.status.page.history.target_history import TargetHistory
+from services.status.registry.unconfirmed.downtime import ReportedSpan, leave_out_corrected
 from shared.requests.status.locations import CreditTotal
 
 

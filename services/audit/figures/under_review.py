@@ -32,8 +32,8 @@ from services.sla.projections.measures.credit_keys import granted_credits
 from services.sla.projections.measures.periods import has_window
 from services.sla.projections.measures.spans import merge_overlaps, overlay
 from services.sla.projections.measures.subscriptions import all_targets
-from services.status.history.target_history import TargetHistory
-from services.status.unconfirmed.downtime import ReportedSpan, leave_out_corrected
+from services.status.page.history.target_history import TargetHistory
+from services.status.registry.unconfirmed.downtime import ReportedSpan, leave_out_corrected
 from shared.calendar import day_start
 from shared.terms.credit_periods import period_dates
 from shared.terms.rules import excluded_is_up, measured_time, reaches_uptime

@@ -12,7 +12,7 @@ from services.audit.replay.replica import JournalReplica
 from services.sla.projections.engine.history import History
 from services.sla.projections.engine.sla_projection import SlaProjection
 from services.sla.projections.measures.subscriptions import all_targets
-from services.status.history.target_history import EventOfOneTarget
+from services.status.page.history.target_history import EventOfOneTarget
 
 _PATIENCE_S = 5.0
 

@@ -20,7 +20,8 @@ from services.audit.budgets.budgets import BudgetGroup, TimeBudget
 from services.audit.figures.measured_outages import MeasuredOutage
 from services.audit.replay.replica import JournalReplica
 from services.sla.projections.measures.credit_amounts import clip, total_ms
-from services.status.alert_state.checkpoints import (
+from services.status.alerts.recent_outages import TargetOutages
+from services.status.page.subscribers.bookmarks import (
     BudgetAlerted,
     Checkpoints,
     Finding,
@@ -28,7 +29,6 @@ from services.status.alert_state.checkpoints import (
     checkpoint_of,
     first_start,
 )
-from services.status.alerts.recent_outages import TargetOutages
 
 THRESHOLDS = (90, 50)
 _COUNTED_AFTER_MS = MINUTE

@@ -8,7 +8,7 @@ from garant.client.support.staff_alerts import Dependents
 from garant.errors import Unavailable
 from services.audit.budgets.budget_book import BudgetBook
 from services.audit.replay.replica import JournalReplica
-from services.status.incidents.customers import find_affected
+from services.status.page.incidents.customers import find_affected
 
 
 def find_dependents(

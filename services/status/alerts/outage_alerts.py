@@ -17,9 +17,15 @@ from services.audit.budgets.budget_book import BudgetBook
 from services.audit.budgets.budget_prices import Payer
 from services.audit.budgets.budgets import BudgetGroup, TimeBudget
 from services.sla.projections.measures.credit_amounts import total_ms
-from services.status.alert_state.checkpoints import Checkpoints, Finding, Reached, checkpoint_of, first_start
 from services.status.alerts.budget_alerts import sum_credits
 from services.status.alerts.recent_outages import TargetOutages
+from services.status.page.subscribers.bookmarks import (
+    Checkpoints,
+    Finding,
+    Reached,
+    checkpoint_of,
+    first_start,
+)
 
 NEAR_PERCENT = 75
 

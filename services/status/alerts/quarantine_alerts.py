@@ -9,7 +9,7 @@ from contextlib import suppress
 from garant.client.support.inbox import LIST_QUARANTINED_ACCOUNTS, QuarantinedAccount
 from garant.client.support.staff_alerts import MAX_LISTED, EmailsQuarantined
 from garant.time import HOUR
-from services.status.alert_state.checkpoints import Checkpoints, Finding, Reached, checkpoint_of
+from services.status.page.subscribers.bookmarks import Checkpoints, Finding, Reached, checkpoint_of
 from shared.web.support_client import SupportAway, SupportClient
 
 _ASK_EVERY_S = 30.0

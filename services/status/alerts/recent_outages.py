@@ -11,7 +11,15 @@ from garant.events import Evidence
 from services.audit.figures.measured_outages import MeasuredOutage, maintenance_spans
 from services.audit.figures.present_timelines import REPORT_OVERDUE_MS
 from services.sla.projections.measures.timeline import Timeline
-from services.status.alert_state.checkpoints import (
+from services.status.page.history.projection import ProjectionState
+from services.status.page.history.target_history import TargetHistory
+from services.status.page.history.target_name import name_of_target
+from services.status.page.history.target_outages import (
+    CoveringMaintenance,
+    find_covering_maintenance,
+    outages_since,
+)
+from services.status.page.subscribers.bookmarks import (
     STALE_MS,
     Checkpoints,
     Reached,
@@ -19,14 +27,6 @@ from services.status.alert_state.checkpoints import (
     checkpoint_of,
     first_start,
 )
-from services.status.history.projection import ProjectionState
-from services.status.history.target_history import TargetHistory
-from services.status.history.target_outages import (
-    CoveringMaintenance,
-    find_covering_maintenance,
-    outages_since,
-)
-from services.status.targets.target_name import name_of_target
 from shared.terms.versions import TermsVersions
 
 

@@ -20,9 +20,9 @@ from garant.client.support.staff_alerts import (
     TargetsChanged,
 )
 from services.audit.figures.measured_outages import AFTER_MAINTENANCE_MS, MeasuredOutage
-from services.status.alert_state.checkpoints import Checkpoints, Finding, TargetAlerted, checkpoint_of
-from services.status.alert_state.pacing import SETTLED_MS, down_sort, is_third_outage
 from services.status.alerts.recent_outages import TargetOutages
+from services.status.page.subscribers.bookmarks import Checkpoints, Finding, TargetAlerted, checkpoint_of
+from services.status.page.subscribers.pacing import SETTLED_MS, down_sort, is_third_outage
 
 FindDependents = Callable[[Collection[str]], Dependents | None]
 _Change = tuple[AlertedTarget, TargetAlerted]

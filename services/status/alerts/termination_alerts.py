@@ -13,8 +13,8 @@ from services.audit.replay.replica import JournalReplica
 from services.sla.projections.engine.history import History
 from services.sla.projections.measures.availability import SubscriptionView
 from services.sla.projections.measures.credit_keys import granted_credits
-from services.status.alert_state.checkpoints import Checkpoints, Finding, Reached
-from services.status.unconfirmed.downtime import ReportedSpan
+from services.status.page.subscribers.bookmarks import Checkpoints, Finding, Reached
+from services.status.registry.unconfirmed.downtime import ReportedSpan
 
 
 class TerminationWatch:

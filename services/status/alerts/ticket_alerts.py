@@ -9,7 +9,8 @@ from functools import partial
 from garant.client.support.staff_alerts import MAX_LISTED, AlertedTicket, UrgentTickets
 from services.audit.figures.responses import promised_due_at
 from services.audit.replay.replica import JournalReplica
-from services.status.alert_state.checkpoints import (
+from services.status.page.history.ticket_events import UrgentTicket
+from services.status.page.subscribers.bookmarks import (
     STALE_MS,
     Checkpoints,
     Finding,
@@ -17,7 +18,6 @@ from services.status.alert_state.checkpoints import (
     checkpoint_of,
     first_start,
 )
-from services.status.alert_state.ticket_events import UrgentTicket
 
 _MOST_TICKETS = 2_000  # more might not fit into a request to support
 

@@ -14,15 +14,15 @@ from garant.client.status.incidents import AffectedCustomer, CreditShare, Incide
 from garant.errors import Unavailable
 from garant.time import parse_instant
 from services.audit.replay.replica import JournalReplica
-from services.status.history.projection import PageProjection
 from services.status.impact.cost import CostCache
 from services.status.impact.outages import find_outages
-from services.status.incidents.api import IncidentId
-from services.status.incidents.customers import AffectedSubscription, find_affected, incident_targets
-from services.status.incidents.outage_rule import NEAR_MS, tickets_since
-from services.status.incidents.store import all_incidents_since, find_incident
-from services.status.site.model import Incident
-from services.status.targets.target_view import TargetViews
+from services.status.page.content.model import Incident
+from services.status.page.history.projection import PageProjection
+from services.status.page.incidents.api import IncidentId
+from services.status.page.incidents.customers import AffectedSubscription, find_affected, incident_targets
+from services.status.page.incidents.outage_rule import NEAR_MS, tickets_since
+from services.status.page.incidents.store import all_incidents_since, find_incident
+from services.status.registry.targets.target_view import TargetViews
 from shared.database import Clock, read_transaction
 
 

@@ -8,12 +8,12 @@ from garant.client.status.incidents import IncidentOutage
 from garant.time import DAY
 from services.audit.figures.present_timelines import lasting_until
 from services.sla.projections.measures.timeline import TimelineState, spans_between
-from services.status.history.projection import PageProjection
-from services.status.incidents.customers import incident_targets
-from services.status.incidents.outage_rule import NEAR_MS, belongs_to
-from services.status.site.model import Incident
-from services.status.targets.target_name import name_of_target
-from services.status.targets.target_view import TargetViews
+from services.status.page.content.model import Incident
+from services.status.page.history.projection import PageProjection
+from services.status.page.history.target_name import name_of_target
+from services.status.page.incidents.customers import incident_targets
+from services.status.page.incidents.outage_rule import NEAR_MS, belongs_to
+from services.status.registry.targets.target_view import TargetViews
 
 _NEARBY_MS = DAY
 """Outages within this time of an incident are offered to staff, who can add them to it."""

@@ -19,16 +19,21 @@ from garant.time import MINUTE, parse_instant
 from services.audit.replay.replica import JournalReplica
 from services.sla.projections.measures.subscriptions import all_targets
 from services.sla.projections.measures.timeline import NEVER
-from services.status.history.maintenance import NO_TEXT, find_announced, planned_maintenance
-from services.status.history.projection import PageProjection
-from services.status.history.target_outages import find_recovery, is_planned_downtime
 from services.status.impact.outages import find_outages
-from services.status.incidents.customers import affected_targets, incident_targets, local_dates, used_targets
-from services.status.site.model import Incident, PostMortem, Update, in_every_language
-from services.status.site.scope import complete_incident
-from services.status.targets.target_name import name_of_target
-from services.status.targets.target_view import TargetViews
-from services.status.writing.text_watcher import TextWatcher
+from services.status.page.content.model import Incident, PostMortem, Update, in_every_language
+from services.status.page.content.scope import complete_incident
+from services.status.page.history.maintenance import NO_TEXT, find_announced, planned_maintenance
+from services.status.page.history.projection import PageProjection
+from services.status.page.history.target_name import name_of_target
+from services.status.page.history.target_outages import find_recovery, is_planned_downtime
+from services.status.page.incidents.customers import (
+    affected_targets,
+    incident_targets,
+    local_dates,
+    used_targets,
+)
+from services.status.page.text_watcher import TextWatcher
+from services.status.registry.targets.target_view import TargetViews
 from shared.calendar import local_date
 from shared.clock import Clock
 from shared.web.api import AnyId

@@ -15,16 +15,16 @@ from services.audit.figures.measured_outages import maintenance_spans
 from services.audit.replay.replica import JournalReplica
 from services.sla.projections.measures.credit_amounts import clip, subtract
 from services.sla.projections.measures.timeline import NEVER
-from services.status.history.projection import PageProjection, ProjectionState
-from services.status.history.target_history import TargetHistory
-from services.status.history.target_outages import outages_since
-from services.status.incidents.customers import find_affected, incident_targets
-from services.status.incidents.outage_rule import MAX_UNNOTICED_MS, NEAR_MS, belongs_to, tickets_since
+from services.status.page.content.config import PageConfig
+from services.status.page.content.model import ComponentOutage, Incident, in_every_language
+from services.status.page.history.projection import PageProjection, ProjectionState
+from services.status.page.history.target_history import TargetHistory
+from services.status.page.history.target_name import name_of_target
+from services.status.page.history.target_outages import outages_since
+from services.status.page.incidents.customers import find_affected, incident_targets
+from services.status.page.incidents.outage_rule import MAX_UNNOTICED_MS, NEAR_MS, belongs_to, tickets_since
+from services.status.page.text_watcher import TextWatcher
 from services.status.runtime.pauses import with_pauses
-from services.status.site.config import PageConfig
-from services.status.site.model import ComponentOutage, Incident, in_every_language
-from services.status.targets.target_name import name_of_target
-from services.status.writing.text_watcher import TextWatcher
 from shared.clock import Clock
 from shared.database.handover import keep_handing_over
 from shared.requests.support.outages import DownTarget, Downtime, RecentIncident, RecentOutages

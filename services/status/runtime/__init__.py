@@ -1,1 +1,1 @@
-"""The tasks and the child process of the status service."""
+"""What all of the status service's jobs run on: background tasks, and publishing events once."""

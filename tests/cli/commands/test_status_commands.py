@@ -13,9 +13,9 @@ from garant.client import STATUS
 from garant.client.status.maintenance import GET_MAINTENANCE
 from garant.errors import OperatorError
 from services.status.api import build_api
+from services.status.page.content.config import load
+from services.status.page.subscribers.webhooks.addresses import AddressRules
 from services.status.settings import DATABASE
-from services.status.site.config import load
-from services.status.subscribers.webhook_addresses import AddressRules
 from tests.cli.kit.commands import TOKEN, garant, garant_json, refusal, run, serve_api
 from tests.kit.databases import SetClock, migrated_database
 

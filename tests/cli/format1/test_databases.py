@@ -42,10 +42,10 @@ from services.billing import api as billing_api
 from services.billing.credits.quarantine import quarantine_credit
 from services.billing.settings import BillingSettings
 from services.status import api as status_api
-from services.status.incidents.store import all_incidents_since
-from services.status.subscribers.dispatch import Dispatcher
-from services.status.subscribers.notifications import addressed
-from services.status.subscribers.webhook_addresses import AddressRules
+from services.status.page.incidents.store import all_incidents_since
+from services.status.page.subscribers.dispatch import Dispatcher
+from services.status.page.subscribers.notifications import addressed
+from services.status.page.subscribers.webhooks.addresses import AddressRules
 from services.support import api as support_api
 from services.support.consumer import TOPICS, ConsumedEvent, handle_events
 from services.support.email.sending.due_emails import select_due_emails

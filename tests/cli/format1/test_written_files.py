@@ -10,7 +10,7 @@ from cli.publish import Unpublishable, read_events
 from garant.events.codec import encode
 from services.probe.configuration import agents_file as config
 from services.probe.results.declarations import declaration
-from services.status.site import config as page_config
+from services.status.page.content import config as page_config
 from tests.cli.kit.format1_installation import FIXTURE
 from tests.system.upgrade.answers import find_losses
 

@@ -17,10 +17,10 @@ from services.billing.api import build_api as build_billing_api
 from services.billing.imports.contact_handovers import queue_handover
 from services.status import tables as status_tables
 from services.status.api import build_api as build_status_api
+from services.status.page.content.config import load
+from services.status.page.subscribers.subscriptions import Limits, request_subscription
+from services.status.page.subscribers.webhooks.addresses import AddressRules
 from services.status.settings import DATABASE
-from services.status.site.config import load
-from services.status.subscribers.subscriptions import Limits, request_subscription
-from services.status.subscribers.webhook_addresses import AddressRules
 from services.support import tables as support_tables
 from services.support.api import build_api as build_support_api
 from services.support.email.sending.outbox import queue_email

@@ -9,7 +9,7 @@ import pytest
 from cli.local.empty.installation import own_file
 from cli.platform.check_home import check_home_files
 from cli.server.system_files import settings_template
-from services.status.site.config import load_last_good
+from services.status.page.content.config import load_last_good
 from shared.runtime.settings_file import (
     SettingsFileInvalid,
     load_settings_file,

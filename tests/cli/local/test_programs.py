@@ -14,7 +14,7 @@ from cli.local.programs import ProbesInvalid, garant_programs
 from cli.local.settings import LocalSettings
 from cli.local.supervisor import Program
 from services.probe.configuration.agents_file import load as load_probes
-from services.status.site.config import load
+from services.status.page.content.config import load
 from tests.kit.garant_up import garant_in
 
 PROBES = """

@@ -5,7 +5,7 @@ from __future__ import annotations
 import yaml
 
 from services.probe.configuration.agents_file import load as load_agents
-from services.status.site.config import load as load_page
+from services.status.page.content.config import load as load_page
 from tests.deploy.chart.rendering import CHART, named, refusal, run, write_example
 
 

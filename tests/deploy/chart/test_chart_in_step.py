@@ -26,8 +26,8 @@ from services.console.settings import ConsoleSettings
 from services.probe.configuration.agents_file import load as load_probes
 from services.sla.projections.rules_version import RULES_VERSION
 from services.sla.settings import SlaSettings
+from services.status.page.content.config import parse as parse_page
 from services.status.settings import StatusSettings
-from services.status.site.config import parse as parse_page
 from services.support.settings import SupportSettings
 from shared.settings import HomeSettings, KafkaSettings
 from tests.deploy.chart.rendering import CHART, EVERY_VALUES, ROOT, component, named, pods, render, run

@@ -12,7 +12,7 @@ import services.billing.metrics
 import services.probe.receiver.routes
 import services.sla.runtime.metrics
 import services.status.metrics
-import services.status.public.health
+import services.status.page.server.health
 import services.support.metrics
 import shared.security.certificate_watch
 from services.probe.metrics import Metrics
@@ -24,7 +24,7 @@ MODULES = (
     services.billing.metrics,
     services.support.metrics,
     services.status.metrics,
-    services.status.public.health,
+    services.status.page.server.health,
     services.probe.receiver.routes,
     shared.security.certificate_watch,
 )

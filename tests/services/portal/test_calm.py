@@ -246,7 +246,7 @@ FOR_CUSTOMERS = (
     f"{TEMPLATES}/portal",
     f"{TEMPLATES}/portal-pages",
     "services/billing/statements/locales",
-    "services/status/pages/translations",
+    "services/status/page/rendering/translations",
     "services/support/email/templates",
     "shared/figures/translations",
     "shared/terms/wording/translations",

@@ -12,9 +12,15 @@ from playwright.sync_api import expect
 from garant.choices import LANGUAGES
 from garant.client.status.own_incidents import GET_OWN_INCIDENT, LIST_OWN_INCIDENTS
 from services.console.portal.customer_request import STATUS
-from services.status.site.model import MaintenanceText, OutageChoice, PostedComponent, PostMortem, Scope
-from services.status.targets.target_view import TargetViews
-from services.status.writing.text_watcher import WrittenTexts
+from services.status.page.content.model import (
+    MaintenanceText,
+    OutageChoice,
+    PostedComponent,
+    PostMortem,
+    Scope,
+)
+from services.status.page.text_watcher import WrittenTexts
+from services.status.registry.targets.target_view import TargetViews
 from shared.web.api import new_api
 from tests.cli.kit.commands import serve_api
 from tests.kit.waiting import eventually

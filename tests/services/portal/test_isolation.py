@@ -22,7 +22,7 @@ from garant.events import CreditAdjusted
 from garant.events.codec import encode
 from services.billing.credits.claims.store import list_claims
 from services.console.screens.credits.customer_page import link_address
-from services.status.writing.text_watcher import WrittenTexts
+from services.status.page.text_watcher import WrittenTexts
 from tests.cli.kit.commands import TOKEN, serve_api
 from tests.kit.waiting import eventually
 from tests.services.console.kit.console import form_token, new_console

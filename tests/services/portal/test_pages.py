@@ -16,7 +16,7 @@ from services.audit.budgets.api import account_budget_routes
 from services.audit.figures.api import account_routes
 from services.billing.api import build_api
 from services.billing.credits.claims.store import list_claims
-from services.status.unconfirmed.downtime import ReportedSpan
+from services.status.registry.unconfirmed.downtime import ReportedSpan
 from shared.security.signatures import verify
 from shared.web.api import add_portal_routes, new_api
 from tests.cli.kit.commands import TOKEN, garant, serve_api

@@ -17,8 +17,8 @@ from sqlalchemy import Engine
 
 from cli.local.jars import fetch_jars
 from garant.choices import LANGUAGES
-from services.status.pages.page_folder import PageFolder
-from services.status.pages.renderer import PageRenderer, asset_name
+from services.status.page.rendering.page_folder import PageFolder
+from services.status.page.rendering.renderer import PageRenderer, asset_name
 from services.status.settings import DATABASE
 from tests.kit.databases import migrated_database
 from tests.services.status.kit import sites

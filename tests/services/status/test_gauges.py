@@ -20,8 +20,8 @@ from services.audit.budgets.budget_book import BudgetBook
 from services.audit.replay.replica import JournalReplica
 from services.status import metrics
 from services.status.gauges import budget_series, keep_gauges, targets_not_up
-from services.status.targets.latest_results import LatestResults
-from services.status.targets.target_view import TargetViews
+from services.status.registry.targets.latest_results import LatestResults
+from services.status.registry.targets.target_view import TargetViews
 from shared.settings import KafkaSettings
 from shared.topics import PROBE_TARGETS
 from tests.kit.waiting import until

@@ -13,7 +13,7 @@ from garant.errors import Unavailable
 from garant.events import CheckOutcome, ProbeResults
 from garant.events.codec import encode
 from garant.time import DAY, HOUR, MINUTE
-from services.status.targets.latest_results import LatestResults
+from services.status.registry.targets.latest_results import LatestResults
 from shared.database import wall_clock
 from shared.kafka.security import blocking_arguments
 from shared.topics import JOURNAL, PROBE_RESULTS, TERMS_EVENTS, UPTIME_CHANGES

@@ -13,7 +13,7 @@ from cli.local.ports import free_port
 from garant.events.codec import encode
 from garant.terms import BUILT_IN
 from garant.time import DAY, HOUR, format_instant
-from services.status.publishing.event_publisher import EventPublisher
+from services.status.runtime.event_publisher import EventPublisher
 from shared.calendar import local_date
 from shared.database import wall_clock
 from shared.kafka.blocking_reader import read_topic

@@ -6,7 +6,7 @@ import pytest
 from sqlalchemy import create_engine
 
 from cli.local.ports import free_port
-from services.status.incidents.store import set_withdrawal
+from services.status.page.incidents.store import set_withdrawal
 from shared.database import wall_clock
 from shared.settings import KafkaSettings
 from tests.kit.waiting import eventually

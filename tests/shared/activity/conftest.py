@@ -4,7 +4,7 @@ from contextlib import ExitStack
 
 import pytest
 
-from services.status.alerts.alert_api import alert_routes
+from services.status.alerts.api import alert_routes
 from tests.cli.kit.commands import TOKEN, serve_api
 from tests.kit.databases import SetClock, migrated_database
 from tests.shared.kit.apis import APIS, DATABASES

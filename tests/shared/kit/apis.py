@@ -14,9 +14,9 @@ import services.status.api
 import services.support.api
 from services.billing.settings import BillingSettings
 from services.billing.tables import BILLING_DATABASE
+from services.status.page.content import config as page_config
+from services.status.page.subscribers.webhooks.addresses import AddressRules
 from services.status.settings import DATABASE as STATUS_DATABASE
-from services.status.site import config as page_config
-from services.status.subscribers.webhook_addresses import AddressRules
 from services.support.settings import SupportSettings
 from services.support.tables import SUPPORT_DATABASE
 from tests.kit.databases import SetClock

@@ -11,11 +11,11 @@ from garant.client.support.setup import GET_SETUP, KEEP_TERMS
 from garant.events import Source
 from garant.events.codec import encode, encode_entry
 from services.status.api import build_api
-from services.status.publishing.event_publisher import EventPublisher
+from services.status.page.api import preview_routes
+from services.status.page.subscribers.webhooks.addresses import AddressRules
+from services.status.registry.terms.api import terms_routes
+from services.status.runtime.event_publisher import EventPublisher
 from services.status.settings import DATABASE
-from services.status.subscribers.webhook_addresses import AddressRules
-from services.status.terms.api import terms_routes
-from services.status.writing.api import preview_routes
 from shared.database import wall_clock
 from shared.settings import KafkaSettings
 from shared.topics import TERMS_EVENTS

@@ -15,9 +15,9 @@ from starlette.types import Receive, Scope, Send
 from garant.client import send_request
 from services.sla.app import build_app
 from services.sla.settings import SlaSettings
-from services.status.public.listening import listen
-from services.status.public.protocol import VISITOR_HEADER
-from services.status.site.origin import PageFeed, serve_origin
+from services.status.page.origin import PageFeed, serve_origin
+from services.status.page.server.listening import listen
+from services.status.page.server.protocol import VISITOR_HEADER
 from shared.security.proxies import is_from_this_machine, is_proxied
 from shared.settings import KafkaSettings
 from shared.web.api import add_health, new_api

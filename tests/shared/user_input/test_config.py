@@ -11,7 +11,7 @@ from pydantic import RootModel
 
 from services.billing.customers.parties import read_seller
 from services.probe.configuration import agents_file as probes
-from services.status.site import config as page_config
+from services.status.page.content import config as page_config
 from shared.user_input.config import parse_model
 from shared.user_input.yaml_text import MAX_FILE_BYTES, MAX_LINE_LENGTH, ConfigurationInvalid
 

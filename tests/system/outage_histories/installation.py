@@ -20,13 +20,13 @@ from garant.time import HOUR, Instant
 from services.billing.api import build_api as build_billing
 from services.billing.subscriptions.store import record_event
 from services.status import app
-from services.status.history.consumer import EventConsumer
-from services.status.history.projection import PageProjection
-from services.status.history.snapshot import decode_snapshot, encode_snapshot
-from services.status.publishing.event_publisher import EventPublisher
+from services.status.page import text_watcher
+from services.status.page.history.consumer import EventConsumer
+from services.status.page.history.projection import PageProjection
+from services.status.page.history.snapshot import decode_snapshot, encode_snapshot
+from services.status.page.scopes import store_scopes
+from services.status.runtime.event_publisher import EventPublisher
 from services.status.settings import DATABASE, StatusSettings
-from services.status.writing import text_watcher
-from services.status.writing.scopes import store_scopes
 from services.support.api import build_api as build_support
 from shared.restore.new_database import NewDatabaseGate
 from shared.topics import TERMS_EVENTS, TOPIC_OF, UPTIME_CHANGES

@@ -9,9 +9,9 @@ import pytest
 from garant.client import STATUS, RequestRefused
 from garant.events import RulesCorrected
 from garant.time import DAY, HOUR, MINUTE, format_instant
-from services.status.history.snapshot import follow_decisions
-from services.status.maintenance.notice import find_unreviewed
-from services.status.subscribers.announcements import find_announcements
+from services.status.page.history.snapshot import follow_decisions
+from services.status.page.subscribers.announcements import find_announcements
+from services.status.registry.maintenance.notice import find_unreviewed
 from tests.cli.kit.commands import garant
 from tests.services.console.kit.console import open_form
 from tests.services.sla.kit.story import credits, instant, state, totals

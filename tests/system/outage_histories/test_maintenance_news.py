@@ -9,8 +9,8 @@ from msgspec.structs import replace
 
 from garant.client import STATUS
 from garant.time import DAY, HOUR, MINUTE, format_instant
-from services.status.subscribers.customer_posts import CUSTOMERS, find_parts
-from services.status.subscribers.dispatch import Dispatcher
+from services.status.page.subscribers.customer_posts import CUSTOMERS, find_parts
+from services.status.page.subscribers.dispatch import Dispatcher
 from services.status.tables import notifications
 from tests.cli.kit.commands import garant
 from tests.services.sla.kit.story import instant, state

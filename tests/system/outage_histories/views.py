@@ -11,8 +11,8 @@ from garant.client import STATUS
 from garant.client.status.account_month import GET_ACCOUNT_MONTH
 from garant.client.status.targets import GET_TARGET
 from garant.time import parse_instant
-from services.status.pages.page_files import SiteFiles
-from services.status.pages.renderer import PageRenderer
+from services.status.page.rendering.page_files import SiteFiles
+from services.status.page.rendering.renderer import PageRenderer
 from tests.system.outage_histories.installation import ACCOUNTS
 
 _STATES = {

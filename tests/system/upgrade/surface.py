@@ -121,7 +121,7 @@ def _routes() -> Things:
         pages = _build("services.console.app:build_app", settings=console, kafka=kafka, home=Path(home))
     for service, app in {
         "console": pages,
-        "page": _build("services.status.subscribers.forms:build_forms"),
+        "page": _build("services.status.page.subscribers.forms:build_forms"),
         "probe": _build("services.probe.health:application"),
     }.items():
         routes = iter_route_contexts(app.routes) if isinstance(app, FastAPI) else app.routes

@@ -11,10 +11,14 @@ from garant.client.author import current_author
 from garant.errors import Conflict, InvalidRequest, NotFound
 from garant.events import DowntimeCorrected, ImportBatch
 from garant.time import MINUTE, Instant
-from services.status.history.projection import PageProjection
-from services.status.history.target_history import CorrectionIndex, TargetHistory, index_staff_corrections
-from services.status.publishing.event_publisher import EventPublisher
-from services.status.targets.target_view import TargetViews
+from services.status.page.history.projection import PageProjection
+from services.status.page.history.target_history import (
+    CorrectionIndex,
+    TargetHistory,
+    index_staff_corrections,
+)
+from services.status.registry.targets.target_view import TargetViews
+from services.status.runtime.event_publisher import EventPublisher
 from shared.clock import Clock
 from shared.requests.status.targets import ImportedCorrections
 from shared.topics import UPTIME_CHANGES

@@ -22,7 +22,7 @@ from services.audit.reports.report import CustomerPage, encode_report
 from services.audit.reports.report_store import ReportStore
 from services.console.lookups.budgets import BudgetWording
 from services.status.alerts.dependents import find_dependents
-from services.status.unconfirmed.downtime import ReportedSpan
+from services.status.registry.unconfirmed.downtime import ReportedSpan
 from shared.requests.status.locations import CreditTotal
 from tests.services.audit.kit.budgets import budgets, charged
 from tests.services.audit.kit.months import NOW, TIERS, close, two_outages

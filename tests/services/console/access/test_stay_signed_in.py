@@ -18,11 +18,11 @@ from garant.time import DAY, HOUR
 from services.console.staff.screen import find_screens
 from services.status.api import build_api as build_status
 from services.status.impact.api import impact_routes
+from services.status.page.subscribers.webhooks.addresses import AddressRules
+from services.status.registry.targets.api import target_routes
+from services.status.registry.targets.latest_results import LatestResults
+from services.status.registry.targets.target_view import TargetViews
 from services.status.settings import DATABASE
-from services.status.subscribers.webhook_addresses import AddressRules
-from services.status.targets.latest_results import LatestResults
-from services.status.targets.routes import target_routes
-from services.status.targets.target_view import TargetViews
 from services.support.api import build_api as build_support
 from services.support.installation.backups.review import start_review
 from services.support.tables import staff_sessions

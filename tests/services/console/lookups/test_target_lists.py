@@ -17,9 +17,9 @@ from services.billing.api import build_api
 from services.billing.subscriptions.store import record_event
 from services.console.lookups.target_lists import TargetLists
 from services.console.screens.today.subscription_tasks import find_unmeasured
-from services.status.targets.latest_results import LatestResults
-from services.status.targets.measuring import measuring_routes
-from services.status.targets.target_view import TargetViews
+from services.status.registry.targets.latest_results import LatestResults
+from services.status.registry.targets.measuring import measuring_routes
+from services.status.registry.targets.target_view import TargetViews
 from shared.settings import KafkaSettings
 from tests.cli.kit.commands import TOKEN
 from tests.kit.databases import SetClock

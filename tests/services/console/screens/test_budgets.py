@@ -14,10 +14,10 @@ from playwright.sync_api import expect
 from garant.client import STATUS
 from garant.events import SubscriptionChanged, TargetDeclared
 from services.audit.figures.api import consequence_routes
-from services.status.publishing.event_publisher import EventPublisher
-from services.status.targets.latest_results import LatestResults
-from services.status.targets.routes import target_routes
-from services.status.targets.target_view import TargetViews
+from services.status.registry.targets.api import target_routes
+from services.status.registry.targets.latest_results import LatestResults
+from services.status.registry.targets.target_view import TargetViews
+from services.status.runtime.event_publisher import EventPublisher
 from shared.settings import KafkaSettings
 from tests.cli.kit.commands import TOKEN, serve_api
 from tests.kit.databases import SetClock

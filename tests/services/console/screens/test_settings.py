@@ -10,8 +10,8 @@ from garant.client import STATUS, SUPPORT, ServiceClient
 from garant.client.status.webhooks import LIST_WEBHOOKS
 from garant.client.support.profile import GET_PROFILE
 from services.status.api import build_api as status_api
+from services.status.page.subscribers.webhooks.addresses import AddressRules
 from services.status.settings import DATABASE
-from services.status.subscribers.webhook_addresses import AddressRules
 from services.status.tables import BRANDS
 from services.support.api import build_api
 from services.support.settings import SupportSettings

@@ -31,13 +31,13 @@ from services.billing.customers.store import put_customer
 from services.billing.statements.api import statement_routes
 from services.billing.statements.sources import Sources
 from services.billing.subscriptions.store import record_event
-from services.status.evidence.signer import Signer
 from services.status.impact.portal_api import own_incident_routes
+from services.status.page.content.model import Incident, Update
+from services.status.page.signing_keys.signer import Signer
+from services.status.page.text_watcher import TextWatcher, WrittenTexts
+from services.status.registry.targets.latest_results import LatestResults
+from services.status.registry.targets.target_view import TargetViews
 from services.status.settings import DATABASE as STATUS_DATABASE
-from services.status.site.model import Incident, Update
-from services.status.targets.latest_results import LatestResults
-from services.status.targets.target_view import TargetViews
-from services.status.writing.text_watcher import TextWatcher, WrittenTexts
 from services.support.api import build_api as build_support
 from shared.database import write_transaction
 from shared.settings import KafkaSettings

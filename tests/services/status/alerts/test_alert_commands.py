@@ -7,8 +7,8 @@ import asyncio
 import pytest
 
 from cli.commands import alert as alert_command
-from services.status.alerts.alert_api import alert_routes
-from services.status.alerts.alert_delivery import deliver_waiting
+from services.status.alerts.api import alert_routes
+from services.status.alerts.delivery import deliver_waiting
 from services.support.email.sending.due_emails import record_result, select_due_emails
 from services.support.email.sending.smtp_client import Accepted, Refused
 from services.support.settings import SupportSettings
@@ -33,7 +33,7 @@ def test_an_alert_counts_as_sent_only_once_the_relay_has_accepted_it(engine, dat
 
     monkeypatch.setattr(alert_command, "time", type("Time", (), {"sleep": pass_time}))
     monkeypatch.setattr(alert_command, "_CHECKS", 2)
-    monkeypatch.setattr("services.status.alerts.alert_api._SUPPORT_TIMEOUT_S", None)
+    monkeypatch.setattr("services.status.alerts.api._SUPPORT_TIMEOUT_S", None)
     with (
         desk.support_database(database, tmp_path) as support,
         desk.serve_api(support, clock, SupportSettings(staff="a@x.example,b@x.example")) as url,

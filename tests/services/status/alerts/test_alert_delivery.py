@@ -18,15 +18,19 @@ from garant.client.support.staff_alerts import (
     TrialAlert,
     UrgentTickets,
 )
-from services.status.alerts import alert_dispatch
-from services.status.site.model import Correction, PostedUpdate
-from services.status.subscribers import webhook_delivery
-from services.status.subscribers import webhooks as hooks
-from services.status.subscribers.announcements import Announcement
-from services.status.subscribers.webhook_addresses import AddressRules, WebhookAddressRefused, check_reachable
-from services.status.subscribers.webhook_chat import chat_body
-from services.status.subscribers.webhook_delivery import CallResult, QueuedCall, post
-from services.status.subscribers.webhooks import queue_calls, queue_test
+from services.status.alerts import dispatch
+from services.status.page.content.model import Correction, PostedUpdate
+from services.status.page.subscribers.announcements import Announcement
+from services.status.page.subscribers.webhooks import delivery
+from services.status.page.subscribers.webhooks import store as hooks
+from services.status.page.subscribers.webhooks.addresses import (
+    AddressRules,
+    WebhookAddressRefused,
+    check_reachable,
+)
+from services.status.page.subscribers.webhooks.chat import chat_body
+from services.status.page.subscribers.webhooks.delivery import CallResult, QueuedCall, post
+from services.status.page.subscribers.webhooks.store import queue_calls, queue_test
 from services.status.tables import webhooks
 from services.support.installation.profile.store import update_profile
 from services.support.notifications import api as support_api
@@ -145,8 +149,8 @@ def test_back_up_does_not_overtake_down_at_a_webhook_that_was_away(engine):
     here = AlertingStatus(engine)
 
     def attempt(status):
-        (call,) = webhook_delivery._due_calls(engine, here.clock(), set())
-        webhook_delivery._note_result(engine, call, CallResult(status, ""), here.clock())
+        (call,) = delivery._due_calls(engine, here.clock(), set())
+        delivery._note_result(engine, call, CallResult(status, ""), here.clock())
         return json.loads(call.body)["type"]
 
     here.down()
@@ -157,7 +161,7 @@ def test_back_up_does_not_overtake_down_at_a_webhook_that_was_away(engine):
     here.up()
     here.alerts()
     assert attempt(429) == "alert.target.down"
-    assert webhook_delivery._due_calls(engine, here.clock(), set()) == []
+    assert delivery._due_calls(engine, here.clock(), set()) == []
     here.wait(10)
     assert [attempt(200), attempt(200)] == ["alert.target.down", "alert.target.up"]
 
@@ -271,7 +275,7 @@ def test_an_alert_or_a_chat_that_fails_unexpectedly_holds_up_no_other(engine, su
     here = AlertingStatus(engine, started())
     here.down()
     with monkeypatch.context() as patched:
-        break_for(patched, alert_dispatch, "write_checkpoints", "")
+        break_for(patched, dispatch, "write_checkpoints", "")
         assert here.alerts() == []
     retry_set_aside()
     (first,) = here.alerts(only="target")

@@ -12,7 +12,7 @@ from garant import events
 from garant.client import RequestRefused, ServiceClient
 from garant.terms import BUILT_IN, Cap, CreditTerms, OutageTerms, PerDay, StartedDay, Termination
 from garant.time import HOUR, Instant
-from services.status.alerts import alert_dispatch
+from services.status.alerts import dispatch
 from tests.services.audit.kit.exclusions import excluded
 from tests.services.portal.kit.portal_services import portal_services
 from tests.services.sla.kit.other_terms import promise, publish, tiers, uptime
@@ -320,7 +320,7 @@ def test_a_failed_name_costs_no_other_and_a_slow_billing_is_not_waited_for(engin
         return SimpleNamespace(name="Muster AG")
 
     monkeypatch.setattr(ServiceClient, "call", answer_in_a_second)
-    monkeypatch.setattr(alert_dispatch, "monotonic", lambda: len(asked), raising=False)
+    monkeypatch.setattr(dispatch, "monotonic", lambda: len(asked), raising=False)
     here = AlertingStatus(engine, *(started(f"A-{n}", f"A-{n}") for n in range(5)))
     here.down()
     (alert,) = here.alerts(108, "budget")

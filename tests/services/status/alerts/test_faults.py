@@ -8,7 +8,7 @@ from threading import Event, Thread
 import pytest
 
 from garant import events
-from services.status.alerts import alert_dispatch, budget_alerts
+from services.status.alerts import budget_alerts, dispatch
 from services.status.runtime import side_tasks
 from tests.kit.waiting import until
 from tests.services.sla.kit.story import started
@@ -39,7 +39,7 @@ def test_a_listener_that_fails_stops_neither_the_replica_nor_other_listeners(eng
 
 
 def test_tickets_are_reported_although_the_outages_cannot_be_read(engine, monkeypatch):
-    monkeypatch.setattr(alert_dispatch, "find_recent_outages", fail)
+    monkeypatch.setattr(dispatch, "find_recent_outages", fail)
     assert [one.about.type for one in with_ticket(engine).alerts()] == ["ticket.down"]
 
 
@@ -78,9 +78,9 @@ def computing(replica):
 @pytest.fixture
 async def running(engine, monkeypatch):
     """An installation whose dispatcher looks for alerts all the time."""
-    monkeypatch.setattr(alert_dispatch, "_CHECK_EVERY_S", 0.001)
-    monkeypatch.setattr(alert_dispatch, "_PATIENCE_S", 0.01)
-    monkeypatch.setattr("services.status.incidents.customers._PATIENCE_S", 0.01)
+    monkeypatch.setattr(dispatch, "_CHECK_EVERY_S", 0.001)
+    monkeypatch.setattr(dispatch, "_PATIENCE_S", 0.01)
+    monkeypatch.setattr("services.status.page.incidents.customers._PATIENCE_S", 0.01)
     here = AlertingStatus(engine, started(), targets=("app", "db"))
     await asyncio.to_thread(here.alerts, 1)
     task = asyncio.create_task(here.instance.dispatcher.run(lambda: True, 0, lambda: None))
@@ -133,6 +133,6 @@ async def test_requests_are_answered_between_two_targets_with_many_outages(engin
         order.append("second target")
 
     order = []
-    monkeypatch.setattr(alert_dispatch, "find_recent_outages", find_slowly)
+    monkeypatch.setattr(dispatch, "find_recent_outages", find_slowly)
     await AlertingStatus(engine).instance.dispatcher.dispatch()
     assert order == ["request", "second target"]

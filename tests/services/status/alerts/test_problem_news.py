@@ -12,18 +12,18 @@ from sqlalchemy import update
 
 from garant.client.conditions import ConditionCase
 from garant.time import DAY, MINUTE
-from services.status.alerts.alert_store import list_alerts
-from services.status.conditions.finders import find_in_alerts, would_nobody_be_told
-from services.status.conditions.heartbeat import list_obstacles, send_heartbeat
-from services.status.conditions.jobs import ConditionRounds
-from services.status.conditions.store import record_round
-from services.status.locations.location_view import LocationViews
+from services.status.alerts.conditions.finders import find_in_alerts, would_nobody_be_told
+from services.status.alerts.conditions.heartbeat import list_obstacles, send_heartbeat
+from services.status.alerts.conditions.jobs import ConditionRounds
+from services.status.alerts.conditions.store import record_round
+from services.status.alerts.store import list_alerts
+from services.status.page.subscribers.webhooks.options import WebhookOptions
+from services.status.page.subscribers.webhooks.store import add_webhook
+from services.status.registry.locations.location_view import LocationViews
+from services.status.registry.targets.latest_results import LatestResults
+from services.status.registry.unconfirmed.watch import MonitorWatch
 from services.status.settings import DATABASE, StatusSettings
-from services.status.subscribers.webhook_options import WebhookOptions
-from services.status.subscribers.webhooks import add_webhook
 from services.status.tables import alerts, conditions, webhook_calls
-from services.status.targets.latest_results import LatestResults
-from services.status.unconfirmed.watch import MonitorWatch
 from services.support.settings import SupportSettings
 from shared.conditions.declarations import group_findings, read_declarations
 from shared.database import write_transaction

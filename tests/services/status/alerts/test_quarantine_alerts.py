@@ -6,7 +6,7 @@ from fastapi import FastAPI
 from fastapi.testclient import TestClient
 
 from services.status.alerts import quarantine_alerts
-from services.status.alerts.alert_api import alert_routes
+from services.status.alerts.api import alert_routes
 from services.support.inbox.store import list_quarantined_accounts
 from shared.alerts.kinds import ALERT_KINDS
 from shared.database import read_transaction

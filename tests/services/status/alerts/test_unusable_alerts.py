@@ -6,8 +6,8 @@ import pytest
 from fastapi.testclient import TestClient
 
 from garant.client.support.staff_alerts import StaffAlert
-from services.status.alerts.alert_api import alert_routes
-from services.status.alerts.alert_store import list_alerts, queue_alert
+from services.status.alerts.api import alert_routes
+from services.status.alerts.store import list_alerts, queue_alert
 from shared.web.api import new_api
 from tests.kit.databases import SetClock
 

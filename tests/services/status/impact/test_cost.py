@@ -7,7 +7,7 @@ import pytest
 from garant.money import parse_amount
 from services.status.impact import cost
 from services.status.impact.cost import CostCache
-from services.status.incidents.customers import find_affected
+from services.status.page.incidents.customers import find_affected
 from tests.services.audit.kit.budgets import tight_november
 from tests.services.audit.kit.exclusions import excluded
 from tests.services.audit.kit.replicas import replica_of

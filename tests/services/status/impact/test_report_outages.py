@@ -8,11 +8,11 @@ from msgspec.structs import replace
 from garant.events import DowntimeCorrected
 from garant.time import DAY, HOUR, MINUTE
 from services.sla.projections.measures.timeline import PlannedMaintenance, Timeline, add_correction
-from services.status.history.projection import PageProjection
-from services.status.history.target_history import TargetHistory
 from services.status.impact import report_outages as reporting
 from services.status.impact.report_outages import find_downtime, report_outages
-from services.status.writing.text_watcher import TextWatcher, WrittenTexts
+from services.status.page.history.projection import PageProjection
+from services.status.page.history.target_history import TargetHistory
+from services.status.page.text_watcher import TextWatcher, WrittenTexts
 from shared.web.support_client import SupportAway
 from tests.services.audit.kit.replicas import replica_of
 from tests.services.sla.kit.story import Story, instant, started

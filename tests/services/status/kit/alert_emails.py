@@ -9,10 +9,10 @@ from email.policy import default
 
 import pytest
 
-from services.status.alerts.alert_delivery import deliver_waiting
-from services.status.alerts.alert_store import list_alerts
-from services.status.subscribers.webhook_options import WebhookOptions
-from services.status.subscribers.webhooks import add_webhook
+from services.status.alerts.delivery import deliver_waiting
+from services.status.alerts.store import list_alerts
+from services.status.page.subscribers.webhooks.options import WebhookOptions
+from services.status.page.subscribers.webhooks.store import add_webhook
 from services.status.tables import webhook_calls
 from services.support.tables import outgoing_emails
 from shared.database import read_transaction, write_transaction

@@ -12,10 +12,10 @@ from garant.events.codec import encode, encode_entry
 from garant.time import MINUTE, Instant
 from services.audit.budgets.budget_book import BudgetBook
 from services.audit.replay.replica import JournalReplica
-from services.status.alerts.alert_dispatch import AlertDispatcher
-from services.status.alerts.alert_store import list_alerts
-from services.status.history.projection import PageProjection
-from services.status.history.snapshot import decode_snapshot, encode_snapshot
+from services.status.alerts.dispatch import AlertDispatcher
+from services.status.alerts.store import list_alerts
+from services.status.page.history.projection import PageProjection
+from services.status.page.history.snapshot import decode_snapshot, encode_snapshot
 from shared.database import read_transaction
 from shared.topics import TOPIC_OF, UPTIME_CHANGES
 from tests.services.sla.kit.story import instant

@@ -12,7 +12,7 @@ from sqlalchemy import Engine, select
 from garant.client.status.maintenance import Phase
 from garant.client.status.targets import Condition
 from garant.time import HOUR, Instant, parse_instant
-from services.status.site.model import (
+from services.status.page.content.model import (
     Component,
     ComponentOutage,
     ConditionChange,
@@ -24,7 +24,7 @@ from services.status.site.model import (
     Site,
     Update,
 )
-from services.status.subscribers.subscriptions import Limits, confirm_subscription, request_subscription
+from services.status.page.subscribers.subscriptions import Limits, confirm_subscription, request_subscription
 from services.status.tables import notifications, subscribers, webhook_calls
 from shared.database import read_transaction, write_transaction
 from tests.kit.databases import KINDS, SetClock

@@ -14,12 +14,15 @@ from sqlalchemy import insert
 
 from garant.client.support.contacts import Contact
 from garant.time import DAY, HOUR
-from services.status.incidents import store
-from services.status.site.config import PageConfig
-from services.status.subscribers.audience import audience_routes
-from services.status.subscribers.customer_posts import find_parts
-from services.status.subscribers.dispatch import Dispatcher
-from services.status.subscribers.notification_delivery import deliver_customer_posts, deliver_notifications
+from services.status.page.content.config import PageConfig
+from services.status.page.incidents import store
+from services.status.page.subscribers.audience import audience_routes
+from services.status.page.subscribers.customer_posts import find_parts
+from services.status.page.subscribers.dispatch import Dispatcher
+from services.status.page.subscribers.notification_delivery import (
+    deliver_customer_posts,
+    deliver_notifications,
+)
 from services.status.tables import notifications, webhooks
 from services.support.contacts.contacts import put_contact
 from services.support.settings import SupportSettings

@@ -10,9 +10,9 @@ from pathlib import Path
 from garant.client.status.targets import Condition
 from garant.events import Event, State, TargetStateChanged
 from garant.time import Instant
-from services.status.history.consumer import EventConsumer
-from services.status.history.projection import PageProjection
-from services.status.history.snapshot import open_projection
+from services.status.page.history.consumer import EventConsumer
+from services.status.page.history.projection import PageProjection
+from services.status.page.history.snapshot import open_projection
 from shared.kafka.publish import publish_events
 from shared.settings import KafkaSettings
 from tests.services.sla.kit.story import instant

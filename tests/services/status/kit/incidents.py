@@ -13,7 +13,7 @@ from garant.client.status.incidents import IncidentOutage
 from garant.time import DAY, HOUR, format_instant
 from services.status.api import build_api
 from services.status.impact.cost import compute_cost
-from services.status.subscribers.webhook_addresses import AddressRules
+from services.status.page.subscribers.webhooks.addresses import AddressRules
 from tests.kit.databases import SetClock
 from tests.services.audit.kit.replicas import replica_of
 from tests.services.sla.kit.story import instant

@@ -10,12 +10,12 @@ from html import unescape
 from pathlib import Path
 
 from garant.time import HOUR
-from services.status.history.consumer import EventConsumer
-from services.status.history.projection import PageProjection
-from services.status.site.config import load
-from services.status.site.model import Site
-from services.status.writing.text_watcher import TextWatcher
-from services.status.writing.writer import PageWriter
+from services.status.page.content.config import load
+from services.status.page.content.model import Site
+from services.status.page.history.consumer import EventConsumer
+from services.status.page.history.projection import PageProjection
+from services.status.page.text_watcher import TextWatcher
+from services.status.page.writer import PageWriter
 from shared.database import wall_clock
 from shared.settings import KafkaSettings
 from tests.kit.waiting import until

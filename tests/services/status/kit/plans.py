@@ -4,7 +4,7 @@ from msgspec.structs import replace
 
 from garant.events import Source
 from garant.events.codec import encode, encode_entry
-from services.status.terms.plans_in_use import KnownSubscriptions, note_subscription
+from services.status.page.history.plans_in_use import KnownSubscriptions, note_subscription
 from tests.services.sla.kit.story import started
 from tests.services.status.kit.events import NOW
 

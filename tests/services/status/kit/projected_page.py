@@ -13,9 +13,9 @@ from garant.client.status.targets import Condition
 from garant.events import TermsPublished
 from garant.events.codec import encode
 from garant.time import MINUTE
-from services.status.history.projection import PageProjection, ProjectionState
-from services.status.site.config import ComponentConfig, GroupConfig, PageConfig
-from services.status.site.model import Component, Site
+from services.status.page.content.config import ComponentConfig, GroupConfig, PageConfig
+from services.status.page.content.model import Component, Site
+from services.status.page.history.projection import PageProjection, ProjectionState
 from shared.topics import TOPIC_OF
 from tests.services.sla.kit.story import When, instant
 

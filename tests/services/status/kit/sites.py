@@ -12,9 +12,7 @@ from garant.choices import LANGUAGES
 from garant.client.status.maintenance import Phase
 from garant.client.status.targets import Condition
 from garant.terms import BUILT_IN, BUILT_IN_SUPPORT, Plan
-from services.status.pages.page_files import SiteFiles
-from services.status.pages.renderer import PageRenderer
-from services.status.site.model import (
+from services.status.page.content.model import (
     Component,
     ComponentOutage,
     ConditionChange,
@@ -32,7 +30,9 @@ from services.status.site.model import (
     Update,
     mark_incidents,
 )
-from services.status.terms.public_terms import public_terms
+from services.status.page.history.public_terms import public_terms
+from services.status.page.rendering.page_files import SiteFiles
+from services.status.page.rendering.renderer import PageRenderer
 from shared.terms.versions import TermsVersion
 
 ZONE = "Europe/Zurich"

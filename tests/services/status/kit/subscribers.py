@@ -10,13 +10,13 @@ from sqlalchemy import Engine
 
 from garant.client.status.targets import Condition
 from garant.time import HOUR, SECOND
-from services.status.site.config import ComponentConfig
-from services.status.site.model import Site
-from services.status.subscribers.dispatch import Dispatcher
-from services.status.subscribers.forms import build_forms
-from services.status.subscribers.subscriptions import Limits
-from services.status.subscribers.webhook_options import WebhookOptions
-from services.status.subscribers.webhooks import add_webhook
+from services.status.page.content.config import ComponentConfig
+from services.status.page.content.model import Site
+from services.status.page.subscribers.dispatch import Dispatcher
+from services.status.page.subscribers.forms import build_forms
+from services.status.page.subscribers.subscriptions import Limits
+from services.status.page.subscribers.webhooks.options import WebhookOptions
+from services.status.page.subscribers.webhooks.store import add_webhook
 from services.status.tables import notifications, subscribers, webhook_calls
 from shared.database import write_transaction
 from tests.services.status.kit.basics import (

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from garant.events import Source
 from garant.events.codec import encode, encode_entry
 from garant.terms import BUILT_IN, BUILT_IN_UPTIME, Tier, Tiers
-from services.status.history.projection import PageProjection
+from services.status.page.history.projection import PageProjection
 from shared.topics import TERMS_EVENTS, UPTIME_CHANGES
 from tests.services.sla.kit.story import instant, published, state, terms_with
 from tests.services.status.kit.projected_page import SILENT_AFTER, page_config

@@ -6,8 +6,8 @@ from msgspec.structs import replace
 from garant.events import Evidence
 from garant.time import HOUR
 from services.audit.figures.api import account_routes, consequence_routes
-from services.status.unconfirmed.downtime import find_reported_spans, leave_out_corrected
-from services.status.unconfirmed.watch import MonitorWatch
+from services.status.registry.unconfirmed.downtime import find_reported_spans, leave_out_corrected
+from services.status.registry.unconfirmed.watch import MonitorWatch
 from shared.web.api import new_api
 from tests.services.audit.kit.replicas import replica_of
 from tests.services.sla.kit.other_terms import subscribed

@@ -8,10 +8,10 @@ from sqlalchemy import Engine, select
 
 from garant.client.status.targets import Condition
 from garant.time import Instant
-from services.status.subscribers.announcements import Announcement
-from services.status.subscribers.webhook_addresses import AddressRules
-from services.status.subscribers.webhook_delivery import CallResult, _due_calls, _note_result
-from services.status.subscribers.webhooks import add_webhook, queue_calls
+from services.status.page.subscribers.announcements import Announcement
+from services.status.page.subscribers.webhooks.addresses import AddressRules
+from services.status.page.subscribers.webhooks.delivery import CallResult, _due_calls, _note_result
+from services.status.page.subscribers.webhooks.store import add_webhook, queue_calls
 from services.status.tables import webhook_calls
 from shared.database import read_transaction, write_transaction
 from tests.kit.webhook_receiver import WebhookReceiver

@@ -6,9 +6,9 @@ from contextlib import aclosing
 import msgspec
 import pytest
 
-from services.status.public.protocol import File, UpToDate
-from services.status.site.origin import PageFeed
-from services.status.writing import writer as page_writer
+from services.status.page import writer as page_writer
+from services.status.page.origin import PageFeed
+from services.status.page.server.protocol import File, UpToDate
 from tests.kit.waiting import until
 from tests.services.status.kit.pages import Pages
 

@@ -8,10 +8,10 @@ from pathlib import Path
 import pytest
 
 from garant.client.support.profile import Brand
-from services.status.pages.locale import LOCALES
-from services.status.pages.page_folder import PageFolder
-from services.status.writing import writer as page_writer
-from services.status.writing.text_watcher import WrittenTexts
+from services.status.page import writer as page_writer
+from services.status.page.rendering.locale import LOCALES
+from services.status.page.rendering.page_folder import PageFolder
+from services.status.page.text_watcher import WrittenTexts
 from shared.database import wall_clock
 from tests.kit.logos import BRAND
 from tests.kit.waiting import until
@@ -101,8 +101,8 @@ async def test_pages_are_renewed_without_a_change_and_show_a_new_incident_at_onc
 
 async def test_a_busy_writer_rests_until_staff_write_and_then_finishes_unasked(pages, monkeypatch):
     monkeypatch.setattr(PageFolder, "is_busy", True)
-    monkeypatch.setattr("services.status.pages.page_folder.FILES_AT_LEAST", 1)
-    monkeypatch.setattr("services.status.pages.page_folder._TURN_S", 0)
+    monkeypatch.setattr("services.status.page.rendering.page_folder.FILES_AT_LEAST", 1)
+    monkeypatch.setattr("services.status.page.rendering.page_folder._TURN_S", 0)
     monkeypatch.setattr(page_writer, "_BUSY_SHARE", 1e9)
     monkeypatch.setattr(page_writer, "BUSY_EVERY_S", 3_600.0)
     monkeypatch.setattr(page_writer, "WRITE_EVERY_S", 3_600.0)

@@ -6,7 +6,7 @@ import pytest
 
 from garant.errors import InvalidRequest
 from garant.events import Check, TargetConfigured
-from services.status.publishing.event_publisher import EventPublisher
+from services.status.runtime.event_publisher import EventPublisher
 from shared.settings import KafkaSettings
 
 

@@ -21,12 +21,12 @@ from services.console.screens.status_page.incidents import choose_texts
 from services.console.staff.picker import TargetOptions
 from services.status.api import build_api, only_when
 from services.status.impact.api import impact_routes
+from services.status.page.subscribers.audience import audience_routes
+from services.status.page.subscribers.webhooks.addresses import AddressRules
+from services.status.registry.targets.api import target_routes
+from services.status.registry.targets.latest_results import LatestResults
+from services.status.registry.targets.target_view import TargetViews
 from services.status.settings import DATABASE
-from services.status.subscribers.audience import audience_routes
-from services.status.subscribers.webhook_addresses import AddressRules
-from services.status.targets.latest_results import LatestResults
-from services.status.targets.routes import target_routes
-from services.status.targets.target_view import TargetViews
 from services.support.api import build_api as build_support
 from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails

@@ -8,10 +8,10 @@ from garant.errors import Unavailable
 from garant.events.codec import encode
 from garant.terms import BUILT_IN
 from services.status.api import build_api
-from services.status.publishing.event_publisher import EventPublisher
+from services.status.page.subscribers.webhooks.addresses import AddressRules
+from services.status.registry.terms.api import terms_routes
+from services.status.runtime.event_publisher import EventPublisher
 from services.status.settings import DATABASE
-from services.status.subscribers.webhook_addresses import AddressRules
-from services.status.terms.api import terms_routes
 from shared.settings import KafkaSettings
 from tests.cli.kit.commands import TOKEN, serve_api
 from tests.kit.databases import migrated_database

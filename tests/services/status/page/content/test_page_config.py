@@ -9,7 +9,7 @@ import pytest
 from garant.choices import LANGUAGES
 from garant.events import TargetConfigured
 from services.probe.configuration.agents_file import load as load_probes
-from services.status.site.config import EXAMPLE, add_components, load, new_id, parse, public_id
+from services.status.page.content.config import EXAMPLE, add_components, load, new_id, parse, public_id
 from shared.user_input.yaml_text import ConfigurationInvalid
 
 PLAIN = """

@@ -12,7 +12,7 @@ from kafka import KafkaAdminClient
 from cli.local.ports import free_port
 from garant.events.codec import encode
 from garant.time import DAY, HOUR, MINUTE
-from services.status.history import consumer as status_consumer
+from services.status.page.history import consumer as status_consumer
 from shared.kafka.security import blocking_arguments
 from shared.kafka.topic_admin import ensure_topics
 from shared.settings import KafkaSettings

@@ -9,7 +9,7 @@ from garant.events import DowntimeExcluded, ExclusionWithdrawn, MonthClosed
 from garant.terms import Exact
 from garant.time import HOUR
 from services.audit.figures.unconfirmed_credits import rest_on_monitors
-from services.status.history.snapshot import decode_snapshot, encode_snapshot, follow_decisions
+from services.status.page.history.snapshot import decode_snapshot, encode_snapshot, follow_decisions
 from shared.requests.status.locations import CreditTotal
 from tests.services.audit.kit.replicas import replica_of
 from tests.services.sla.kit.story import observed, published, state, terms_with

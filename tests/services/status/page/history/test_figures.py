@@ -14,9 +14,9 @@ from garant import events
 from garant.events import MonthClosed
 from garant.events.codec import encode, encode_state, state_decoder
 from garant.time import DAY, HOUR, MINUTE, Instant, format_instant
-from services.status.history import component_history
-from services.status.history.projection import ProjectionState
-from services.status.site.model import Figure, Site
+from services.status.page.content.model import Figure, Site
+from services.status.page.history import component_history
+from services.status.page.history.projection import ProjectionState
 from shared.topics import TOPIC_OF
 from tests.kit.effort import tries
 from tests.services.sla.kit.story import (

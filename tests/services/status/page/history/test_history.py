@@ -16,10 +16,10 @@ from garant.events.codec import encode
 from garant.events.origin import Origin
 from garant.events.terms import terms_event
 from garant.time import HOUR, MINUTE
-from services.status.history.projection import UnusableRecord
-from services.status.history.target_history import failure_cause
-from services.status.pages.page_folder import PageFolder
-from services.status.site.model import FailureCause
+from services.status.page.content.model import FailureCause
+from services.status.page.history.projection import UnusableRecord
+from services.status.page.history.target_history import failure_cause
+from services.status.page.rendering.page_folder import PageFolder
 from shared.topics import TERMS_EVENTS, UPTIME_CHANGES
 from tests.services.sla.kit.story import (
     When,

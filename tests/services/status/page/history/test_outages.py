@@ -14,16 +14,16 @@ from garant.time import DAY, HOUR, MINUTE
 from services.audit.figures.measured_outages import list_outages
 from services.sla.projections.measures.timeline import Timeline
 from services.sla.projections.states.state_confirmation import Effects, TargetStatus, apply_slot, end_status
-from services.status.history.projection import PageProjection
-from services.status.pages.feeds import feed_entry, newest_subjects
-from services.status.pages.locale import LOCALES
-from services.status.pages.statuspage_api import statuspage_documents
-from services.status.pages.timeline import describe_outages, list_entries
-from services.status.site.model import Site
-from services.status.subscribers.dispatch import Dispatcher
-from services.status.subscribers.webhooks import add_webhook
-from services.status.targets.latest_results import LatestResults
-from services.status.targets.target_view import TargetView, TargetViews
+from services.status.page.content.model import Site
+from services.status.page.history.projection import PageProjection
+from services.status.page.rendering.feeds import feed_entry, newest_subjects
+from services.status.page.rendering.locale import LOCALES
+from services.status.page.rendering.statuspage_api import statuspage_documents
+from services.status.page.rendering.timeline import describe_outages, list_entries
+from services.status.page.subscribers.dispatch import Dispatcher
+from services.status.page.subscribers.webhooks.store import add_webhook
+from services.status.registry.targets.latest_results import LatestResults
+from services.status.registry.targets.target_view import TargetView, TargetViews
 from shared.database import write_transaction
 from shared.topics import PROBE_TARGETS
 from tests.services.sla.kit.story import announced, corrected, instant, maintenance_cancelled, state

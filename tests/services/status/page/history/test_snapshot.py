@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from services.status.history.snapshot import encode_snapshot, open_projection
+from services.status.page.history.snapshot import encode_snapshot, open_projection
 from shared.security.private_files import write_atomically
 from tests.services.sla.kit.story import corrected, instant, observed, published, state, terms_with
 from tests.services.status.kit.projected_page import SILENT_AFTER, ProjectedPage, page_config

@@ -10,7 +10,7 @@ from garant.client.status.maintenance import Phase
 from garant.events import Source
 from garant.events.codec import encode, encode_entry
 from garant.events.origin import Origin
-from services.status.history.snapshot import decode_snapshot, encode_snapshot
+from services.status.page.history.snapshot import decode_snapshot, encode_snapshot
 from shared.topics import TERMS_EVENTS, UPTIME_CHANGES
 from tests.services.sla.kit.story import (
     announced,

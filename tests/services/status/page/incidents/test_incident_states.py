@@ -5,7 +5,7 @@ import json
 import pytest
 from msgspec.structs import replace
 
-from services.status.pages.page_folder import PageFolder
+from services.status.page.rendering.page_folder import PageFolder
 from tests.services.sla.kit.story import instant, observed, state
 from tests.services.status.kit.projected_page import ProjectedPage
 from tests.services.status.kit.sites import OUTAGE, render

@@ -10,8 +10,8 @@ import pytest
 from sqlalchemy import Engine
 
 from garant.time import DAY, Instant
-from services.status.incidents.store import all_incidents_since
-from services.status.writing.text_watcher import TextWatcher, WrittenTexts
+from services.status.page.incidents.store import all_incidents_since
+from services.status.page.text_watcher import TextWatcher, WrittenTexts
 from shared.database import read_transaction, write_transaction
 from shared.requests.status.page import NewIncident
 from tests.services.status.kit.basics import ON_BOTH

@@ -10,7 +10,7 @@ from sqlalchemy import Engine, column, insert, table
 from sqlalchemy.types import JSON
 
 from garant.time import MINUTE, Instant
-from services.status.incidents.store import all_incidents_since
+from services.status.page.incidents.store import all_incidents_since
 from services.status.settings import DATABASE
 from services.status.tables import activity
 from shared.database import read_transaction

@@ -7,17 +7,22 @@ from msgspec.structs import replace
 
 from garant.events import MaintenanceAnnounced, SubscriptionChanged
 from garant.time import DAY, HOUR, Instant
-from services.status.history.projection import PageProjection
-from services.status.incidents import store
-from services.status.incidents.customers import find_affected
-from services.status.maintenance.texts import read_maintenance_texts, read_scopes, store_change, store_scope
-from services.status.site.config import PageConfig
-from services.status.site.model import Scope
-from services.status.site.scope import complete_maintenance
-from services.status.subscribers.customer_posts import find_parts
-from services.status.subscribers.dispatch import Dispatcher
+from services.status.page.content.config import PageConfig
+from services.status.page.content.model import Scope
+from services.status.page.content.scope import complete_maintenance
+from services.status.page.history.projection import PageProjection
+from services.status.page.incidents import store
+from services.status.page.incidents.customers import find_affected
+from services.status.page.maintenance_texts import (
+    read_maintenance_texts,
+    read_scopes,
+    store_change,
+    store_scope,
+)
+from services.status.page.scopes import store_scopes
+from services.status.page.subscribers.customer_posts import find_parts
+from services.status.page.subscribers.dispatch import Dispatcher
 from services.status.tables import notifications
-from services.status.writing.scopes import store_scopes
 from shared.calendar import local_date
 from shared.requests.status.page import MaintenancePlan, NewUpdate, Post
 from tests.kit.waiting import until

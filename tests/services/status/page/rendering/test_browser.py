@@ -9,7 +9,7 @@ from typing import Any
 import msgspec
 from playwright.sync_api import Browser, Page, expect
 
-from services.status.pages.page_folder import PageFolder
+from services.status.page.rendering.page_folder import PageFolder
 from tests.kit.accessibility import find_violations
 from tests.services.status.kit import sites
 

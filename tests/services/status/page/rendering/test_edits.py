@@ -11,11 +11,11 @@ from msgspec.structs import replace
 from sqlalchemy import Engine
 
 from garant.time import DAY, MINUTE, format_instant
-from services.status.pages.page_folder import PageFolder
-from services.status.site.model import Incident, PostMortem, Site, Update
-from services.status.subscribers.dispatch import Dispatcher
-from services.status.subscribers.webhooks import add_webhook
-from services.status.writing.text_watcher import _read
+from services.status.page.content.model import Incident, PostMortem, Site, Update
+from services.status.page.rendering.page_folder import PageFolder
+from services.status.page.subscribers.dispatch import Dispatcher
+from services.status.page.subscribers.webhooks.store import add_webhook
+from services.status.page.text_watcher import _read
 from shared.database import write_transaction
 from shared.web.markdown import render_markdown
 from tests.services.status.kit import basics, sites

@@ -15,10 +15,10 @@ from sqlalchemy import insert
 
 from garant.client.status.maintenance import Phase
 from garant.client.status.targets import Condition
+from services.status.page import text_watcher
+from services.status.page.content.model import ConditionChange, Site
 from services.status.settings import DATABASE
-from services.status.site.model import ConditionChange, Site
 from services.status.tables import announced
-from services.status.writing import text_watcher
 from shared.database import migrate, open_engine
 from shared.database.schema import apply_migrations
 from tests.kit.databases import empty_url

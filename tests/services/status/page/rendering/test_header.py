@@ -10,7 +10,7 @@ import pytest
 from PIL import Image
 
 from garant.client.support.profile import Brand
-from services.status.pages.page_folder import PageFolder
+from services.status.page.rendering.page_folder import PageFolder
 from tests.kit.logos import save
 from tests.services.status.kit import sites
 

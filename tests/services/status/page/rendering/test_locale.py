@@ -10,7 +10,7 @@ from string import Formatter
 import pytest
 
 from garant.choices import LANGUAGES, Language
-from services.status.pages.locale import LOCALES, read_translations
+from services.status.page.rendering.locale import LOCALES, read_translations
 from tests.services.status.kit.sites import DAY, HOUR, MINUTE, ms
 
 SOURCES = "\n".join(

@@ -10,8 +10,8 @@ import pytest
 
 from garant.events import TargetStateChanged
 from garant.time import SECOND
-from services.status.pages.page_files import PageFile, SiteFiles
-from services.status.pages.renderer import PageRenderer
+from services.status.page.rendering.page_files import PageFile, SiteFiles
+from services.status.page.rendering.renderer import PageRenderer
 from tests.services.sla.kit.story import instant, state
 from tests.services.status.kit.projected_page import ProjectedPage
 
@@ -29,7 +29,7 @@ def files_after(outages: int, *earlier: TargetStateChanged) -> dict[str, PageFil
 
 
 def test_links_lead_from_a_component_to_each_outage_on_small_pages(monkeypatch) -> None:
-    monkeypatch.setattr("services.status.pages.page_files._PART_LINKS", 2, raising=False)
+    monkeypatch.setattr("services.status.page.rendering.page_files._PART_LINKS", 2, raising=False)
     files, waiting, seen = files_after(420), {"en/components/shop/"}, dict[str, str]()
     while waiting:
         path = waiting.pop()

@@ -14,9 +14,9 @@ import pytest
 from garant.choices import LANGUAGES
 from garant.client.status.targets import Condition
 from garant.time import parse_instant
-from services.status.pages.page_folder import FILES_AT_LEAST, PageFolder
-from services.status.public import served_files
-from services.status.site.model import Component, Site
+from services.status.page.content.model import Component, Site
+from services.status.page.rendering.page_folder import FILES_AT_LEAST, PageFolder
+from services.status.page.server import served_files
 from tests.kit.waiting import until
 from tests.services.status.kit import basics, sites
 from tests.services.status.kit.sites import NOW
@@ -114,7 +114,7 @@ def test_no_page_is_older_than_a_minute_however_fast_things_change(tmp_path: Pat
 def test_while_many_components_change_their_pages_come_first_in_the_order_of_the_changes(
     tmp_path, monkeypatch
 ):
-    monkeypatch.setattr("services.status.pages.page_folder._TURN_S", 0)
+    monkeypatch.setattr("services.status.page.rendering.page_folder._TURN_S", 0)
     site = sites.site([basics.component(f"c{number}", "Shop", as_of=NOW) for number in range(26)])
     pages = PageFolder(tmp_path)
     pages.write(site)
@@ -144,7 +144,7 @@ def test_while_many_components_change_their_pages_come_first_in_the_order_of_the
 
 
 def test_while_many_components_flap_every_other_page_gets_its_turn(tmp_path, monkeypatch):
-    monkeypatch.setattr("services.status.pages.page_folder._TURN_S", 0)
+    monkeypatch.setattr("services.status.page.rendering.page_folder._TURN_S", 0)
     site = sites.site([basics.component(f"c{number}", "Shop", as_of=NOW) for number in range(21)])
     pages = PageFolder(tmp_path)
     waiting = {path for path in pages.write(site) if path.endswith(".html")}
@@ -168,7 +168,7 @@ def test_an_outdated_write_of_a_busy_page_goes_on_until_its_turn_is_over(tmp_pat
         return sum("/components/" in path for path in written)
 
     clock = SimpleNamespace(monotonic=lambda: count_own_pages() / 50)  # each takes 20 ms
-    monkeypatch.setattr("services.status.pages.page_folder.time", clock)
+    monkeypatch.setattr("services.status.page.rendering.page_folder.time", clock)
     pages.write(site, lambda: True, lambda paths: written.append(paths[-1]))
 
     assert count_own_pages() == 70  # of 104, in 1.4 s

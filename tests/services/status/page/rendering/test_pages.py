@@ -12,9 +12,9 @@ import pytest
 from msgspec.structs import replace
 
 from garant.client.status.targets import Condition
-from services.status.pages.plain_text import clean, displayable, one_line
-from services.status.pages.renderer import PageRenderer, asset, asset_name
-from services.status.site.model import ConditionChange, Figure
+from services.status.page.content.model import ConditionChange, Figure
+from services.status.page.rendering.plain_text import clean, displayable, one_line
+from services.status.page.rendering.renderer import PageRenderer, asset, asset_name
 from tests.services.status.kit import sites
 from tests.services.status.kit.pages import text_of
 from tests.services.status.kit.sites import DAY, HOUR, MINUTE, NOW, render

@@ -7,9 +7,9 @@ import httpx2 as httpx
 import pytest
 from msgspec.structs import replace
 
-from services.status.pages.page_folder import PageFolder
-from services.status.public.app import build_app
-from services.status.public.origin_client import Origin
+from services.status.page.rendering.page_folder import PageFolder
+from services.status.page.server.app import build_app
+from services.status.page.server.origin_client import Origin
 from tests.services.status.kit import sites
 
 URL = "https://vendor.example/status"

@@ -10,9 +10,9 @@ import pytest
 from msgspec.structs import replace
 
 from garant.client.status.targets import Condition
-from services.status.pages.locale import LOCALES
-from services.status.pages.statuspage_api import statuspage_documents
-from services.status.site.model import Site
+from services.status.page.content.model import Site
+from services.status.page.rendering.locale import LOCALES
+from services.status.page.rendering.statuspage_api import statuspage_documents
 from tests.services.status.kit import sites
 from tests.services.status.kit.sites import render
 

@@ -6,8 +6,8 @@ import feedparser
 import pytest
 from msgspec.structs import replace
 
-from services.status.pages.text_links import linked_paragraphs
-from services.status.site.model import in_every_language
+from services.status.page.content.model import in_every_language
+from services.status.page.rendering.text_links import linked_paragraphs
 from tests.services.status.kit import sites
 
 

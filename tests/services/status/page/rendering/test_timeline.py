@@ -10,9 +10,9 @@ from msgspec.structs import replace
 
 from garant.client.status.incidents import Impact
 from garant.events import TargetsObserved
-from services.status.pages.locale import LOCALES
-from services.status.pages.timeline import describe_outages, list_entries
-from services.status.site.model import Incident, OutageChoice, Site, Update
+from services.status.page.content.model import Incident, OutageChoice, Site, Update
+from services.status.page.rendering.locale import LOCALES
+from services.status.page.rendering.timeline import describe_outages, list_entries
 from shared.locales.locale import format_for_country
 from tests.services.sla.kit.story import instant, state
 from tests.services.status.kit.pages import text_of

@@ -15,12 +15,12 @@ import msgspec
 import pytest
 
 from cli.local.ports import accepts, free_port
-from services.status.public.origin_client import Origin, OriginInvalid
-from services.status.public.page_copy import PageCopy
-from services.status.public.protocol import FEED_PATH, VISITOR_HEADER, File, UpToDate
-from services.status.public.served_files import list_files
-from services.status.site.origin import PageFeed
-from services.status.subscribers.subscriptions import LIMITS
+from services.status.page.origin import PageFeed
+from services.status.page.server.origin_client import Origin, OriginInvalid
+from services.status.page.server.page_copy import PageCopy
+from services.status.page.server.protocol import FEED_PATH, VISITOR_HEADER, File, UpToDate
+from services.status.page.server.served_files import list_files
+from services.status.page.subscribers.subscriptions import LIMITS
 from shared.settings import KafkaSettings
 from tests.kit.waiting import eventually
 from tests.services.status.kit.service import GARANT, TOKEN, URL, StatusPage, report
@@ -144,7 +144,7 @@ def test_a_separate_process_copies_the_pages_and_serves_them_while_the_service_i
 
 def test_the_public_process_loads_nothing_of_staff_kafka_or_the_database() -> None:
     source = (
-        "import sys, cli.main, cli.run, services.status.public.__main__, services.status.public.standalone\n"
+        "import sys, cli.main, cli.run, services.status.page.server.__main__, services.status.page.server.standalone\n"
         "print(*sys.modules)"
     )
     loaded = subprocess.check_output([sys.executable, "-c", source], text=True).split()

@@ -20,8 +20,8 @@ import pytest
 from starlette.types import Receive, Scope, Send
 
 from cli.local.ports import accepts, free_port
-from services.status.public.page_cache import PageCache
-from services.status.public.server import serve_pages
+from services.status.page.server.page_cache import PageCache
+from services.status.page.server.server import serve_pages
 from tests.kit.api_server import serve_in_thread
 from tests.kit.waiting import WITHIN_S, eventually
 

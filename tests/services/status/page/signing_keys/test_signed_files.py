@@ -20,8 +20,8 @@ from garant.client.status.evidence import GET_OWN_EVIDENCE, wait_for_evidence
 from garant.errors import Conflict, OperatorError, Unavailable
 from garant.events import ClockAdvanced
 from services.audit.evidence import builder
-from services.status.evidence.key_records import read_keys
-from services.status.evidence.signer import Signer, list_public_keys
+from services.status.page.signing_keys.key_records import read_keys
+from services.status.page.signing_keys.signer import Signer, list_public_keys
 from services.status.tables import signing_keys
 from shared.database import read_transaction, write_transaction
 from shared.kafka.blocking_reader import read_topic
@@ -180,7 +180,7 @@ def test_the_keys_on_the_page_check_a_file_after_a_replacement_and_a_lost_databa
     with closing(sqlite3.connect(page.home / "status.db")) as database:
         [(secret,)] = database.execute("SELECT max(private_key) FROM signing_keys")
     [public] = [
-        one for one in Process(page.process.pid).children() if "services.status.public" in one.cmdline()
+        one for one in Process(page.process.pid).children() if "services.status.page.server" in one.cmdline()
     ]
     assert not [name for name in public.environ() if name.startswith("GARANT_STATUS")]
     page.stop()

@@ -2,7 +2,7 @@
 
 from types import SimpleNamespace
 
-from services.status.subscribers import posts
+from services.status.page.subscribers import posts
 
 
 def test_a_cancellation_adds_no_readers_to_a_silent_move(monkeypatch):

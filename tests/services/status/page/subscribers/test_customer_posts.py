@@ -13,12 +13,12 @@ from cli.local.ports import free_port
 from garant.client.status.maintenance import Phase
 from garant.client.support.contacts import Contact
 from garant.time import HOUR
-from services.status.history.conditions import public_id
-from services.status.incidents import store
-from services.status.maintenance.texts import store_change
-from services.status.subscribers import customer_posts, notification_delivery
-from services.status.subscribers.dispatch import Dispatcher
-from services.status.subscribers.forms import build_forms
+from services.status.page.history.component_states import public_id
+from services.status.page.incidents import store
+from services.status.page.maintenance_texts import store_change
+from services.status.page.subscribers import customer_posts, notification_delivery
+from services.status.page.subscribers.dispatch import Dispatcher
+from services.status.page.subscribers.forms import build_forms
 from services.status.tables import notifications, webhook_calls, webhooks
 from services.support.tables import contacts, outgoing_emails
 from shared.database import write_transaction

@@ -15,12 +15,12 @@ from sqlalchemy import Engine, text
 from garant.client.status.maintenance import Phase
 from garant.client.status.targets import Condition
 from garant.time import DAY, HOUR, MINUTE, format_instant
-from services.status.site.model import Correction, Site
-from services.status.subscribers import dispatch
-from services.status.subscribers import webhooks as hooks
-from services.status.subscribers.dispatch import Dispatcher
-from services.status.subscribers.paced_changes import STALE_MS
-from services.status.subscribers.webhooks import add_webhook
+from services.status.page.content.model import Correction, Site
+from services.status.page.subscribers import dispatch
+from services.status.page.subscribers.dispatch import Dispatcher
+from services.status.page.subscribers.paced_changes import STALE_MS
+from services.status.page.subscribers.webhooks import store as hooks
+from services.status.page.subscribers.webhooks.store import add_webhook
 from services.status.tables import metadata
 from shared.database import write_transaction
 from tests.kit.broken_steps import break_for

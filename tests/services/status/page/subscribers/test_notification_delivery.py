@@ -16,10 +16,10 @@ from structlog.testing import capture_logs
 from cli.local.ports import free_port
 from garant.client.status.targets import Condition
 from garant.time import HOUR, Instant
-from services.status.subscribers import notification_delivery
-from services.status.subscribers.dispatch import Dispatcher
-from services.status.subscribers.notification_delivery import deliver_notifications
-from services.status.subscribers.notifications import CONFIRM_WITHIN_MS
+from services.status.page.subscribers import notification_delivery
+from services.status.page.subscribers.dispatch import Dispatcher
+from services.status.page.subscribers.notification_delivery import deliver_notifications
+from services.status.page.subscribers.notifications import CONFIRM_WITHIN_MS
 from services.status.tables import notifications, subscription_requests
 from services.support.notifications import api as support_api
 from services.support.tables import outgoing_emails

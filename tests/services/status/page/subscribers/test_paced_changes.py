@@ -9,8 +9,8 @@ import pytest
 from msgspec.structs import replace
 
 from garant.time import DAY, HOUR, MINUTE, SECOND, format_instant
-from services.status.site.model import ComponentOutage
-from services.status.subscribers import dispatch
+from services.status.page.content.model import ComponentOutage
+from services.status.page.subscribers import dispatch
 from services.status.tables import alert_checkpoints
 from shared.database import write_transaction
 from tests.kit.waiting import until

@@ -6,9 +6,9 @@ import pytest
 from sqlalchemy import insert
 
 from garant.time import HOUR
+from services.status.page.subscribers.subscriber_file import read_subscribers
+from services.status.page.subscribers.subscriptions import erase_addresses, import_subscribers, unsubscribe
 from services.status.settings import DATABASE
-from services.status.subscribers.subscriber_file import read_subscribers
-from services.status.subscribers.subscriptions import erase_addresses, import_subscribers, unsubscribe
 from services.status.tables import FORMER_SUBSCRIBERS, notifications, subscribers, subscription_requests
 from shared.database import migrate, open_engine, write_transaction
 from shared.database.schema import apply_migrations

@@ -5,7 +5,7 @@ import io
 import pytest
 from openpyxl import Workbook
 
-from services.status.subscribers.subscriber_file import read_subscribers
+from services.status.page.subscribers.subscriber_file import read_subscribers
 from shared.user_input.errors import TableUnreadable
 from shared.user_input.sheets.column_choices import ColumnsUndecided
 from tests.services.status.kit.subscribers import COMPONENTS

@@ -11,12 +11,12 @@ from sqlalchemy import Engine
 
 from garant.client import STATUS
 from services.status.api import build_api
+from services.status.page.content.config import load
+from services.status.page.subscribers.dispatch import Dispatcher
+from services.status.page.subscribers.subscriber_file import read_subscribers
+from services.status.page.subscribers.subscriptions import import_subscribers, unsubscribe
+from services.status.page.subscribers.webhooks.addresses import AddressRules
 from services.status.settings import DATABASE
-from services.status.site.config import load
-from services.status.subscribers.dispatch import Dispatcher
-from services.status.subscribers.subscriber_file import read_subscribers
-from services.status.subscribers.subscriptions import import_subscribers, unsubscribe
-from services.status.subscribers.webhook_addresses import AddressRules
 from services.status.tables import former_subscribers, notifications, subscribers
 from shared.database import write_transaction
 from shared.user_input.errors import TableUnreadable

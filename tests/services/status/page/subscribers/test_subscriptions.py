@@ -13,8 +13,8 @@ from sqlalchemy import Engine, select
 
 from garant.choices import LANGUAGES
 from garant.time import DAY, HOUR, Instant
-from services.status.subscribers.forms import RequestCounter
-from services.status.subscribers.subscriptions import Limits, delete_unconfirmed
+from services.status.page.subscribers.forms import RequestCounter
+from services.status.page.subscribers.subscriptions import Limits, delete_unconfirmed
 from services.status.tables import notifications, subscription_requests
 from shared.database import read_transaction, write_transaction
 from tests.services.status.kit.basics import ANNA, NOW, ON_BOTH, rows, site

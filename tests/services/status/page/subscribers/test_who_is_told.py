@@ -7,12 +7,12 @@ import pytest
 from sqlalchemy import update
 
 from garant.time import DAY, HOUR
-from services.status.incidents import store
-from services.status.subscribers.forms import build_forms
-from services.status.subscribers.notification_delivery import _deliver_due, follow_opt_outs
-from services.status.subscribers.subscriber_file import read_subscribers
-from services.status.subscribers.subscriptions import import_subscribers, unsubscribe
-from services.status.subscribers.webhooks import add_webhook
+from services.status.page.incidents import store
+from services.status.page.subscribers.forms import build_forms
+from services.status.page.subscribers.notification_delivery import _deliver_due, follow_opt_outs
+from services.status.page.subscribers.subscriber_file import read_subscribers
+from services.status.page.subscribers.subscriptions import import_subscribers, unsubscribe
+from services.status.page.subscribers.webhooks.store import add_webhook
 from services.status.tables import incidents, notifications, subscribers, webhook_calls
 from services.support.conditions import _find_in_bounces
 from services.support.email.sending.bounces import Bounce

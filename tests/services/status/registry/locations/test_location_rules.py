@@ -20,15 +20,15 @@ from garant.events import (
     TargetStateChanged,
 )
 from garant.time import HOUR, MINUTE, parse_instant
-from services.status.conditions.finders import find_in_events
-from services.status.history import target_history
-from services.status.history.projection import ConfiguredTarget
-from services.status.history.target_history import TargetHistory, apply_event
-from services.status.locations import suggestions
-from services.status.locations.changes import apply_change
-from services.status.locations.findings import find_in_locations, list_agents_conditions
-from services.status.locations.location_view import LocationViews
-from services.status.targets.latest_results import LatestResults
+from services.status.alerts.conditions.finders import find_in_events
+from services.status.page.history import target_history
+from services.status.page.history.projection import ConfiguredTarget
+from services.status.page.history.target_history import TargetHistory, apply_event
+from services.status.registry.locations import suggestions
+from services.status.registry.locations.changes import apply_change
+from services.status.registry.locations.findings import find_in_locations, list_agents_conditions
+from services.status.registry.locations.location_view import LocationViews
+from services.status.registry.targets.latest_results import LatestResults
 from shared.conditions.collect import collect_conditions
 from shared.conditions.declarations import group_findings, read_declarations
 from shared.conditions.wording import word_case

@@ -13,7 +13,7 @@ import pytest
 from garant.events import MaintenanceAnnounced, MaintenanceCancelled, TermsPublished
 from garant.events.codec import decode_event
 from garant.time import DAY, HOUR, Instant, format_instant
-from services.status.maintenance.texts import plan_maintenance
+from services.status.page.maintenance_texts import plan_maintenance
 from services.status.settings import DATABASE, StatusSettings
 from shared.calendar import local_date
 from shared.database import open_engine, wall_clock, write_transaction

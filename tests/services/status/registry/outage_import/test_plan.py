@@ -16,11 +16,11 @@ from garant.terms import Exact
 from garant.time import DAY, HOUR, MINUTE
 from services.audit.previews.credit_preview import preview_partition
 from services.sla.projections.measures.subscriptions import all_targets
-from services.status.pages.feeds import _subjects
+from services.status.page.rendering.feeds import _subjects
+from services.status.page.subscribers.announcements import find_announcements
 from services.status.registry.outage_import.batches import divide_into_batches
 from services.status.registry.outage_import.plan import KeptSpan, plan_import
 from services.status.registry.outage_import.run import correction_event
-from services.status.subscribers.announcements import find_announcements
 from shared.imports.outages.spans import ObservedSpan
 from tests.services.sla.kit.held_batches import restarted, wait
 from tests.services.sla.kit.story import (

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from garant.client.status.targets import Condition
 from garant.time import HOUR, MINUTE
-from services.status.pages.overall_state import overall_state
-from services.status.targets.latest_results import LatestResults, find_ahead
-from services.status.targets.target_view import TargetViews
+from services.status.page.rendering.overall_state import overall_state
+from services.status.registry.targets.latest_results import LatestResults, find_ahead
+from services.status.registry.targets.target_view import TargetViews
 from shared.settings import KafkaSettings
 from tests.services.status.kit.gauges import NOON, changed
 from tests.services.status.kit.projected_page import SILENT_AFTER, ProjectedPage

@@ -8,10 +8,10 @@ import weakref
 from fastapi.testclient import TestClient
 
 from garant.events import TargetDeclared
+from services.status.registry.targets.latest_results import LatestResults
+from services.status.registry.targets.measuring import measuring_routes
+from services.status.registry.targets.target_view import TargetViews
 from services.status.runtime.short_collections import short_collections
-from services.status.targets.latest_results import LatestResults
-from services.status.targets.measuring import measuring_routes
-from services.status.targets.target_view import TargetViews
 from shared.settings import KafkaSettings
 from shared.web.api import new_api
 from tests.services.audit.kit.budgets import ServedBudgets, tight_november

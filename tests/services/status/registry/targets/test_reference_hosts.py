@@ -11,8 +11,8 @@ from garant.events import LocationConfigured
 from garant.time import Instant
 from services.probe.checks.check_result import SlotResults
 from services.probe.results.publisher import Publisher
-from services.status.history.projection import ProjectionState
-from services.status.targets.reference_hosts import needs_reference_hosts
+from services.status.page.history.projection import ProjectionState
+from services.status.registry.targets.reference_hosts import needs_reference_hosts
 from shared.clock import wall_clock
 from shared.targets.reference_hosts import SUGGESTED_HOSTS
 from tests.cli.kit.commands import garant, garant_json, refusal, run

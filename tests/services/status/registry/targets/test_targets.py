@@ -21,10 +21,10 @@ from garant.events import (
 )
 from garant.events.codec import decode_event, encode
 from garant.time import HOUR, MINUTE, Instant, format_instant
-from services.status.history.snapshot import decode_snapshot, encode_snapshot
+from services.status.page.history.snapshot import decode_snapshot, encode_snapshot
+from services.status.page.history.target_name import name_of_target
+from services.status.registry.targets.declared_targets import keep_declared_targets
 from services.status.tables import declared_targets
-from services.status.targets.declared_targets import keep_declared_targets
-from services.status.targets.target_name import name_of_target
 from shared.database import wall_clock
 from shared.kafka.blocking_reader import read_topic
 from shared.settings import KafkaSettings

@@ -13,15 +13,15 @@ from garant.errors import Unavailable
 from garant.events.codec import encode
 from garant.events.terms import terms_event
 from garant.terms import BUILT_IN
-from services.status.history.projection import PageProjection
-from services.status.history.snapshot import decode_snapshot, encode_snapshot
-from services.status.terms.api import terms_routes
-from services.status.terms.plans_in_use import (
+from services.status.page.history.plans_in_use import (
     KnownSubscriptions,
     SubscriptionsAffected,
     check_subscriptions,
     note_subscription,
 )
+from services.status.page.history.projection import PageProjection
+from services.status.page.history.snapshot import decode_snapshot, encode_snapshot
+from services.status.registry.terms.api import terms_routes
 from shared.kafka.security import blocking_arguments
 from shared.topics import JOURNAL
 from tests.kit.plans import with_plans

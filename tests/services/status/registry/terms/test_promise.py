@@ -12,12 +12,12 @@ from garant.events.terms import terms_event
 from garant.terms import BUILT_IN, BUILT_IN_UPTIME, Maintenance, MaintenanceLimit, Plan, Tiers
 from garant.time import DAY, HOUR, MINUTE
 from services.audit.budgets.budgets import budget_of
-from services.status.history.component_history import page_time, refresh_month
-from services.status.history.figures import decides_credits
-from services.status.history.projection import ProjectionState
-from services.status.history.snapshot import encode_snapshot, open_projection
-from services.status.site.model import Quarter
-from services.status.terms.public_terms import choose_targets_note
+from services.status.page.content.model import Quarter
+from services.status.page.history.component_history import page_time, refresh_month
+from services.status.page.history.figures import decides_credits
+from services.status.page.history.projection import ProjectionState
+from services.status.page.history.public_terms import choose_targets_note
+from services.status.page.history.snapshot import encode_snapshot, open_projection
 from tests.services.sla.kit.story import Story, announced, instant, observed, started, state
 from tests.services.status.kit.projected_page import SILENT_AFTER, ProjectedPage, page_config
 from tests.services.status.kit.promises import COMPONENT, NOW, outage, page_under, promising

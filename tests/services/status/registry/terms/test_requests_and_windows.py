@@ -10,9 +10,9 @@ from garant.events import RequestsCounted, terms_event
 from garant.events.codec import encode
 from garant.terms import BUILT_IN, Maintenance, MaintenanceLimit
 from garant.time import DAY, HOUR, MINUTE, Instant
-from services.status.history.snapshot import encode_snapshot, open_projection
-from services.status.site.model import Figure
-from services.status.targets.target_view import TargetViews
+from services.status.page.content.model import Figure
+from services.status.page.history.snapshot import encode_snapshot, open_projection
+from services.status.registry.targets.target_view import TargetViews
 from tests.services.sla.kit.story import Story, announced, instant, months, observed, started, state
 from tests.services.status.kit.projected_page import SILENT_AFTER, ProjectedPage, page_config
 from tests.services.status.kit.promises import COMPONENT, NOW, outage, page_under, promising

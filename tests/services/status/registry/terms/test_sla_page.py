@@ -11,10 +11,10 @@ from msgspec.structs import replace
 from garant.events.codec import encode
 from garant.events.terms import terms_event
 from garant.terms import BUILT_IN, Plan
-from services.status.history.projection import PageProjection
-from services.status.pages.page_folder import PageFolder
-from services.status.site.config import parse, public_id
-from services.status.terms.public_terms import public_terms
+from services.status.page.content.config import parse, public_id
+from services.status.page.history.projection import PageProjection
+from services.status.page.history.public_terms import public_terms
+from services.status.page.rendering.page_folder import PageFolder
 from shared.terms.versions import TermsVersion, no_terms
 from shared.terms.wording.describe import describe_transition
 from shared.topics import TERMS_EVENTS, UPTIME_CHANGES

@@ -10,8 +10,12 @@ from msgspec.structs import replace
 from garant.events import Check, ProbeResult, TargetConfigured
 from garant.events.codec import encode
 from garant.time import HOUR, MINUTE, parse_instant
-from services.status.targets.latest_results import LatestResults
-from services.status.unconfirmed.disagreements import disagreement_routes, find_disagreements, interval_of
+from services.status.registry.targets.latest_results import LatestResults
+from services.status.registry.unconfirmed.disagreements import (
+    disagreement_routes,
+    find_disagreements,
+    interval_of,
+)
 from shared.locations.monitors import NO_OUTAGE_REPORTED
 from shared.settings import KafkaSettings
 from tests.services.sla.kit.story import (

@@ -104,7 +104,9 @@ def test_the_public_page_says_when_a_breach_includes_unconfirmed_downtime():
 
 def test_writing_the_page_reads_no_outages_of_a_component_without_a_breach(monkeypatch):
     customer, walked = Customer(promise(), down(1, KUMA), up(1.01)), []
-    monkeypatch.setattr("services.status.unconfirmed.downtime._walk", lambda *args: walked.append(args) or ())
+    monkeypatch.setattr(
+        "services.status.registry.unconfirmed.downtime._walk", lambda *args: walked.append(args) or ()
+    )
     site = customer.page.record(observed(at(50))).at(at(50))
     assert (customer.watch.mark_breaches(site), len(walked)) == (site, 0)
 

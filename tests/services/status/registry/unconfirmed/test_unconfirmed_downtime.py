@@ -12,12 +12,12 @@ from garant.terms import Exact
 from garant.time import DAY, MINUTE
 from services.audit.figures.unconfirmed_credits import rest_on_monitors
 from services.console.screens.credits.explanation import _list_reporters
-from services.status.history.snapshot import decode_snapshot, encode_snapshot, open_projection
-from services.status.history.target_history import forget_before, staff_corrections
-from services.status.targets.latest_results import LatestResult, LatestResults
-from services.status.unconfirmed.api import unconfirmed_routes
-from services.status.unconfirmed.downtime import find_reported_spans
-from services.status.unconfirmed.watch import MonitorWatch, judge_votes
+from services.status.page.history.snapshot import decode_snapshot, encode_snapshot, open_projection
+from services.status.page.history.target_history import forget_before, staff_corrections
+from services.status.registry.targets.latest_results import LatestResult, LatestResults
+from services.status.registry.unconfirmed.api import unconfirmed_routes
+from services.status.registry.unconfirmed.downtime import find_reported_spans
+from services.status.registry.unconfirmed.watch import MonitorWatch, judge_votes
 from shared.locations.monitors import NO_SIGN_OF_LIFE, REPEATS_STOPPED
 from shared.requests.status.locations import CreditTotal
 from shared.settings import KafkaSettings

@@ -10,15 +10,15 @@ from structlog.testing import capture_logs
 
 from garant.client.status.targets import Condition
 from garant.time import HOUR, MINUTE
+from services.status.alerts.conditions.finders import find_in_alerts
 from services.status.api import build_api
-from services.status.conditions.finders import find_in_alerts
-from services.status.site.model import Correction, PostedUpdate
-from services.status.subscribers import webhook_delivery
-from services.status.subscribers.announcements import Announcement
-from services.status.subscribers.webhook_addresses import AddressRules
-from services.status.subscribers.webhook_chat import chat_body
-from services.status.subscribers.webhook_options import WebhookOptions
-from services.status.subscribers.webhooks import (
+from services.status.page.content.model import Correction, PostedUpdate
+from services.status.page.subscribers.announcements import Announcement
+from services.status.page.subscribers.webhooks import delivery
+from services.status.page.subscribers.webhooks.addresses import AddressRules
+from services.status.page.subscribers.webhooks.chat import chat_body
+from services.status.page.subscribers.webhooks.options import WebhookOptions
+from services.status.page.subscribers.webhooks.store import (
     _append_calls,
     add_webhook,
     latest_calls,
@@ -139,8 +139,8 @@ async def test_messages_wait_while_a_workflow_is_off_or_throttled(engine, tmp_pa
         async def attempt(head, body=b""):
             clock.now += HOUR
             receiver.answer = b"HTTP/1.1 %s\r\nContent-Length: %d\r\n\r\n%s" % (head, len(body), body)
-            (due,) = webhook_delivery._due_calls(engine, clock(), set())
-            await webhook_delivery._deliver(engine, due, rules, clock)
+            (due,) = delivery._due_calls(engine, clock(), set())
+            await delivery._deliver(engine, due, rules, clock)
             with read_transaction(engine) as connection:
                 return next(call for call in latest_calls(connection, hook) if call.call == first)
 

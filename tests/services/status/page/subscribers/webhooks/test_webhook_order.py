@@ -7,9 +7,9 @@ from sqlalchemy import Engine
 
 from garant.client.status.targets import Condition
 from garant.time import DAY, HOUR, MINUTE, SECOND, Instant
-from services.status.subscribers.announcements import Announcement
-from services.status.subscribers.webhook_delivery import _due_calls, _note_result, post
-from services.status.subscribers.webhooks import queue_calls
+from services.status.page.subscribers.announcements import Announcement
+from services.status.page.subscribers.webhooks.delivery import _due_calls, _note_result, post
+from services.status.page.subscribers.webhooks.store import queue_calls
 from shared.database import write_transaction
 from tests.kit.webhook_receiver import WebhookReceiver
 from tests.services.status.kit.basics import NOW, ON_BOTH, change

@@ -22,23 +22,23 @@ from sqlalchemy import Engine, select, update
 from garant.client.status.targets import Condition
 from garant.time import DAY, SECOND, Instant
 from services.status.api import build_api
-from services.status.subscribers import webhook_delivery
-from services.status.subscribers.announcements import Announcement
-from services.status.subscribers.webhook_addresses import (
+from services.status.page.subscribers.announcements import Announcement
+from services.status.page.subscribers.webhooks import delivery
+from services.status.page.subscribers.webhooks.addresses import (
     AddressRules,
     WebhookAddressRefused,
     check_reachable,
     check_url,
     system_lookup,
 )
-from services.status.subscribers.webhook_delivery import (
+from services.status.page.subscribers.webhooks.delivery import (
     GIVE_UP_AFTER_MS,
     RETRY_PAUSES_MS,
     QueuedCall,
     deliver_calls,
     post,
 )
-from services.status.subscribers.webhooks import (
+from services.status.page.subscribers.webhooks.store import (
     add_webhook,
     latest_calls,
     list_webhooks,
@@ -64,8 +64,8 @@ SECRET = "whsec_" + base64.b64encode(b"0" * 32).decode()
 @pytest.fixture(autouse=True)
 def patient_calls(monkeypatch: pytest.MonkeyPatch) -> None:
     """Receivers may take as long as the machine does, and the delivery does not rest for long."""
-    monkeypatch.setattr(webhook_delivery, "_CHECK_EVERY_S", 0.05)
-    monkeypatch.setattr(webhook_delivery, "TIMEOUT_S", 600.0)
+    monkeypatch.setattr(delivery, "_CHECK_EVERY_S", 0.05)
+    monkeypatch.setattr(delivery, "TIMEOUT_S", 600.0)
 
 
 @pytest.fixture
@@ -231,7 +231,7 @@ async def test_redirects_are_not_followed_and_long_answers_not_read(receiver: We
 async def test_a_receiver_must_answer_in_time(
     receiver: WebhookReceiver, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(webhook_delivery, "TIMEOUT_S", 0.3)
+    monkeypatch.setattr(delivery, "TIMEOUT_S", 0.3)
     receiver.wait_s = 60
     answer = await post(queued_call(receiver.url), local(receiver), NOW)
     assert (answer.status, answer.reason) == (None, "no complete response within 0.3 s")
@@ -425,8 +425,8 @@ async def test_a_call_that_fails_unexpectedly_is_retried_and_then_lets_later_cal
     engine: Engine, receiver: WebhookReceiver, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     queue(engine, receiver.url, number=2)
-    break_for(monkeypatch, webhook_delivery, "post", "change/0")
-    monkeypatch.setattr(webhook_delivery, "RETRY_PAUSES_MS", (0,))
+    break_for(monkeypatch, delivery, "post", "change/0")
+    monkeypatch.setattr(delivery, "RETRY_PAUSES_MS", (0,))
     async with delivering(engine, local(receiver), clock(NOW + SECOND)):
         await until(lambda: [one[:2] for one in states(engine)] == [("given up", 3), ("delivered", 1)])
     assert "unexpected error in Garant (ValueError)" in states(engine)[0][2]

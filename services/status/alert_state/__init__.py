@@ -1,1 +1,0 @@
-"""The state that keeps alerts and notifications from being sent twice or too often."""

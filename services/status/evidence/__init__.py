@@ -1,1 +1,0 @@
-"""Signed evidence for customers, and the keys that sign it."""

@@ -1,0 +1,1 @@
+"""What the page shows: its configuration, and the whole page as values."""

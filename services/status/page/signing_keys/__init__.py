@@ -1,0 +1,1 @@
+"""The keys that sign customers' evidence. The page publishes their public halves."""

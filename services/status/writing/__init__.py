@@ -1,1 +1,0 @@
-"""Keeps the public page up to date, and previews changes to it."""
