@@ -17,10 +17,10 @@ from typing import Any
 from sqlalchemy import func, select
 
 from bench.row import DATABASES, Row
-from services.support.email.imap.mailbox import FetchedEmail, MailboxState, receive_emails
-from services.support.inbox.ingest_email import ingest_email
-from services.support.inbox.store import read_position
+from services.support.mail.imap.mailbox import FetchedEmail, MailboxState, receive_emails
 from services.support.tables import messages, outbox, tickets
+from services.support.tickets.inbox.ingest_email import ingest_email
+from services.support.tickets.inbox.store import read_position
 from shared.database import read_transaction, wall_clock
 from shared.runtime import logs
 from tests.kit.databases import SetClock

@@ -26,7 +26,7 @@ from cli.local.empty.installation import own_file
 from cli.local.ports import HOST, accepts, free_port
 from cli.local.run_state import Run, read_run
 from cli.main import app
-from services.support.email.reading.parse_email import parse_email
+from services.support.mail.reading.parse_email import parse_email
 from tests.cli.kit.vendors import mailbox_settings, vendors_server
 from tests.kit.garant_up import GARANT, STAFF, Garant, empty_environment, running
 from tests.kit.mail.relay import Relay

@@ -36,12 +36,12 @@ from services.billing.customers.parties import rates_for
 from services.billing.invoices.documents.document import InvoiceDocument, invoice_locale, write_invoice
 from services.billing.invoices.documents.pdf import render_pdf
 from services.billing.invoices.draft import draft_invoice
-from services.support.email.sending.due_emails import record_result, select_due_emails
-from services.support.email.sending.outbox import get_email
-from services.support.email.sending.packed_emails import pack_next_email
-from services.support.email.sending.smtp_client import Accepted
 from services.support.installation.profile.logo import encode_logo
 from services.support.installation.profile.store import update_profile
+from services.support.mail.sending.due_emails import record_result, select_due_emails
+from services.support.mail.sending.outbox import get_email
+from services.support.mail.sending.packed_emails import pack_next_email
+from services.support.mail.sending.smtp_client import Accepted
 from services.support.notifications.invoice_emails import queue_invoice_email
 from services.support.settings import SupportSettings
 from shared.clock import wall_clock

@@ -27,7 +27,7 @@ from cli.local import demo
 from garant.events import TicketOpened
 from garant.events.codec import encode
 from garant.time import DAY, HOUR, Instant, format_instant
-from services.support.email.writing.compose_email import Email, compose_email
+from services.support.mail.writing.compose_email import Email, compose_email
 from services.support.tables import (
     addresses,
     contacts,

@@ -116,7 +116,7 @@ def _watch_certificates(services: dict[str, Any]) -> AbstractContextManager[None
         database = settings.database_url.get_secret_value() if hasattr(settings, "database_url") else ""
         sources += list_common_sources(service, KafkaSettings(), database)
     if "support" in services:
-        from services.support.email.server_certificates import list_mail_servers
+        from services.support.mail.server_certificates import list_mail_servers
 
         sources += list_mail_servers(services["support"])
     return watch_certificates(lambda: sources)

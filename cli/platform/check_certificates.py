@@ -6,7 +6,7 @@ from cli.platform.check_settings import ServiceInputs
 from garant.time import format_instant
 from services.probe.configuration.agents_file import Configuration
 from services.probe.configuration.authorities import list_authorities
-from services.support.email.server_certificates import list_mail_servers
+from services.support.mail.server_certificates import list_mail_servers
 from services.support.settings import SupportSettings
 from shared.clock import wall_clock
 from shared.runtime.diagnosis import Diagnosis

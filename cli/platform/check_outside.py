@@ -69,10 +69,10 @@ def _systems_of(
         case BillingSettings(invoiced_by=kind) if kind in CONNECTORS:
             yield CONNECTORS[kind].title, partial(_diagnose_connector, kind, secrets, inputs.kafka)
         case SupportSettings():
-            from services.support.help_desks.registry import HELP_DESKS
+            from services.support.tickets.help_desks.registry import HELP_DESKS
 
             if inputs.has_mail_login:
-                from services.support.inbox import diagnose_mail
+                from services.support.tickets.inbox import diagnose_mail
 
                 yield "mail", partial(diagnose_mail.diagnose, settings)
             url = "" if inputs.mistakes else inputs.database_url or ""

@@ -14,20 +14,16 @@ from sqlalchemy.exc import SQLAlchemyError
 from garant.client.support.profile import MAX_LOGO_BYTES
 from services.support import metrics
 from services.support.conditions import watch_conditions
-from services.support.contacts.api import contact_import_routes, contact_routes
-from services.support.email.imap.mailbox import MailboxState
-from services.support.email.sending.api import outbox_routes
-from services.support.help_desks.api import help_desk_routes
-from services.support.help_desks.zammad.api import BODY_BYTES, PATH, webhook_routes
-from services.support.inbox.api import message_routes, quarantine_routes
-from services.support.inbox.backlog.api import backlog_routes
 from services.support.installation.backups.api import backup_routes
 from services.support.installation.profile.api import profile_routes
 from services.support.installation.rejections.api import rejection_routes
 from services.support.installation.setup.api import setup_routes
-from services.support.installation.sign_in.api import sign_in_routes
-from services.support.installation.staff.api import staff_access_routes, staff_routes
+from services.support.mail.imap.mailbox import MailboxState
+from services.support.mail.sending.api import outbox_routes
 from services.support.notifications.api import notification_routes, statement_routes
+from services.support.people.contacts.api import contact_import_routes, contact_routes
+from services.support.people.sign_in.api import sign_in_routes
+from services.support.people.staff.api import staff_access_routes, staff_routes
 from services.support.settings import TOKEN, SupportSettings
 from services.support.tables import activity, contacts, tickets
 from services.support.tickets.api.attachments import attachment_routes
@@ -38,7 +34,11 @@ from services.support.tickets.api.reply_templates import reply_template_routes
 from services.support.tickets.api.signatures import signature_routes
 from services.support.tickets.api.tickets import ticket_routes
 from services.support.tickets.api.worklist import worklist_routes
-from services.support.tickets.people.api import erasure_routes
+from services.support.tickets.erasure.api import erasure_routes
+from services.support.tickets.help_desks.api import help_desk_routes
+from services.support.tickets.help_desks.zammad.api import BODY_BYTES, PATH, webhook_routes
+from services.support.tickets.inbox.api import message_routes, quarantine_routes
+from services.support.tickets.inbox.backlog.api import backlog_routes
 from shared.activity.api import log_activity
 from shared.clock import Clock
 from shared.database.errors import is_database_failure

@@ -22,22 +22,22 @@ from garant.errors import OperatorError
 from services.support import metrics
 from services.support.api import build_api
 from services.support.consumer import TOPICS, fill_targets, read_positions, subscribe, wait_for_subscriptions
-from services.support.email.imap.mailbox import MailboxState
-from services.support.email.sending.delivery import deliver_emails
-from services.support.email.sending.packed_emails import pack_emails
-from services.support.email.sending.placeholder_sender import replace_placeholder_sender
 from services.support.gauges import update_gauges, update_poll_gauge
-from services.support.help_desks.polling import poll_help_desks
-from services.support.help_desks.registry import desks_in_use
-from services.support.inbox.smtp_server import start_smtp_servers
-from services.support.inbox.watch_mailbox import mailbox_problems, watch_mailbox
 from services.support.installation.rejections.consumer import follow_rejections
+from services.support.mail.imap.mailbox import MailboxState
+from services.support.mail.sending.delivery import deliver_emails
+from services.support.mail.sending.packed_emails import pack_emails
+from services.support.mail.sending.placeholder_sender import replace_placeholder_sender
 from services.support.notifications.pending_notifications import ensure_notifications_start
 from services.support.notifications.terms_notices import NoticeGate
 from services.support.notifications.write_notifications import write_notifications
 from services.support.restore_watch import describe_database
 from services.support.settings import TOKEN, SupportSettings
 from services.support.tables import EVENT_OUTBOX, SUPPORT_DATABASE, terms_records
+from services.support.tickets.help_desks.polling import poll_help_desks
+from services.support.tickets.help_desks.registry import desks_in_use
+from services.support.tickets.inbox.smtp_server import start_smtp_servers
+from services.support.tickets.inbox.watch_mailbox import mailbox_problems, watch_mailbox
 from services.support.tickets.restore_database import restore_at_start
 from services.support.tickets.undelivered_replies import watch_replies
 from services.support.tickets.without_support import watch_new_tickets

@@ -12,11 +12,11 @@ from sqlalchemy import Engine, update
 
 from garant import events
 from garant.time import Instant
-from services.support.email.imap.mailbox import FetchedEmail
-from services.support.inbox.ingest_email import NO_UID, ingest_email
+from services.support.mail.imap.mailbox import FetchedEmail
 from services.support.notifications.ticket_news import HISTORY_MAILBOX
 from services.support.settings import SupportSettings
 from services.support.tables import SUPPORT_DATABASE, outgoing_emails
+from services.support.tickets.inbox.ingest_email import NO_UID, ingest_email
 from services.support.tickets.replies import answer_ticket
 from services.support.tickets.ticket_commands import log_work
 from services.support.tickets.ticket_events import lock_ticket, record_event

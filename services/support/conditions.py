@@ -13,19 +13,19 @@ from sqlalchemy import Connection, Engine, func, select
 from garant.client.conditions import ConditionCase
 from garant.time import DAY, HOUR, MINUTE, SECOND
 from services.support import metrics
-from services.support.email.imap.mailbox import MailboxState
-from services.support.email.sending.bounce_causes import find_cause
-from services.support.email.sending.outbox import UNDELIVERED
-from services.support.email.sending.sending_limits import TO_CUSTOMERS, TO_SUBSCRIBERS, count_over_budget
 from services.support.gauges import select_oldest_waiting
-from services.support.help_desks.organizations import count_unmatched
-from services.support.help_desks.polling import list_polls
-from services.support.inbox.watch_mailbox import mailbox_problems
 from services.support.installation.backups.review import BACKED_UP_AT, LASTING_FAILURE_AT, is_review_open
 from services.support.installation.profile.store import is_outage_severity_unchosen
-from services.support.notifications.recipients import list_alert_recipients, receives_alerts
+from services.support.mail.imap.mailbox import MailboxState
+from services.support.mail.sending.bounce_causes import find_cause
+from services.support.mail.sending.outbox import UNDELIVERED
+from services.support.mail.sending.sending_limits import TO_CUSTOMERS, TO_SUBSCRIBERS, count_over_budget
+from services.support.people.staff.recipients import list_alert_recipients, receives_alerts
 from services.support.settings import SupportSettings
 from services.support.tables import backup_failures, counters, messages, outgoing_emails, staff, tickets
+from services.support.tickets.help_desks.organizations import count_unmatched
+from services.support.tickets.help_desks.polling import list_polls
+from services.support.tickets.inbox.watch_mailbox import mailbox_problems
 from services.support.tickets.worklist import read_undelivered
 from shared.conditions.declarations import Finding
 from shared.conditions.watch import ConditionWatch

@@ -30,10 +30,14 @@ from services.support.notifications.pending_notifications import (
     handle_event,
 )
 from services.support.settings import SupportSettings
-from services.support.subscriptions.early_cancellations import store_missing_starts
-from services.support.subscriptions.store import QuotaEvent, apply_quota_events, apply_subscription_events
 from services.support.tables import activity, positions, subscriptions, target_changes
 from services.support.tickets.apply_events import DeadlineEvent, apply_deadline_event
+from services.support.tickets.subscriptions.early_cancellations import store_missing_starts
+from services.support.tickets.subscriptions.store import (
+    QuotaEvent,
+    apply_quota_events,
+    apply_subscription_events,
+)
 from shared.activity.published import find_published
 from shared.database import Clock, insert_missing, lock_names, read_transaction, write_transaction
 from shared.database.consumer_offsets import advance_offsets, consume_topics, partition_name, read_offsets

@@ -12,12 +12,10 @@ from garant.client.support.outbox import DeliveryState
 from garant.client.support.rejections import RejectionKind
 from garant.time import Instant, seconds_since
 from services.support import metrics
-from services.support.email.reading.severity import SEVERITIES
-from services.support.email.sending.sending_limits import BULK, is_held
-from services.support.help_desks.polling import list_polls
-from services.support.mail_servers.options import NO_LIMITS, SendingLimits
+from services.support.mail.reading.severity import SEVERITIES
+from services.support.mail.sending.sending_limits import BULK, is_held
+from services.support.mail.servers.options import NO_LIMITS, SendingLimits
 from services.support.settings import SupportSettings
-from services.support.subscriptions.remaining_quota import list_remaining_quotas
 from services.support.tables import (
     EVENT_OUTBOX,
     PENDING,
@@ -27,6 +25,8 @@ from services.support.tables import (
     rejections,
     tickets,
 )
+from services.support.tickets.help_desks.polling import list_polls
+from services.support.tickets.subscriptions.remaining_quota import list_remaining_quotas
 from shared.database import read_transaction
 
 

@@ -12,9 +12,9 @@ from sqlalchemy import ColumnElement, Engine, func, select
 
 from garant.time import Instant
 from services.support import metrics
-from services.support.contacts.opt_outs import record_opt_out
 from services.support.installation.backups.review import add_to_review, start_review
 from services.support.notifications.invoice_emails import erase_customer_emails
+from services.support.people.contacts.opt_outs import record_opt_out
 from services.support.tables import (
     ERASURES,
     OPT_OUTS,
@@ -24,7 +24,7 @@ from services.support.tables import (
     messages,
     outgoing_emails,
 )
-from services.support.tickets.people import erase_contact as erasure
+from services.support.tickets.erasure import erase_contact as erasure
 from shared.database import Clock, lock_name, read_transaction, write_transaction
 from shared.database.leavers import Leavers
 from shared.requests.support.backups import RestoreReport

@@ -16,9 +16,9 @@ from garant.client.support.setup import Login
 from garant.client.tokens import Token
 from garant.email_address import InvalidAddress, domain_of, normalize_address
 from garant.events import Severity
-from services.support.mail_servers.mail_providers import FREE_GMAIL_PER_DAY, PROVIDERS, find_relay_provider
-from services.support.mail_servers.oauth_grant import access_tokens, login_kind
-from services.support.mail_servers.options import DeliveryOptions, Mailbox, SendingLimits, SmtpRelay, Tls
+from services.support.mail.servers.mail_providers import FREE_GMAIL_PER_DAY, PROVIDERS, find_relay_provider
+from services.support.mail.servers.oauth_grant import access_tokens, login_kind
+from services.support.mail.servers.options import DeliveryOptions, Mailbox, SendingLimits, SmtpRelay, Tls
 from shared.alerts.kinds import parse_kinds
 from shared.settings import ServiceSettings, ZoneName, check_web_address
 

@@ -122,7 +122,7 @@ LAYERS = {
         *("tables", "migrations", "metrics", "mail_servers", "settings", "email", "installation"),
         *("contacts", "subscriptions", "tickets", "notifications", "help_desks", "inbox"),
     ),
-    "services/support/email": ("templates", "spool", "writing", "reading", "imap", "sending"),
+    "services/support/mail": ("templates", "spool", "writing", "reading", "imap", "sending"),
     "services/support/installation": ("profile", "backups", "setup", "rejections", "sign_in", "staff"),
     "services/status": (
         *("tables", "migrations", "metrics", "settings", "runtime", "public", "publishing", "site"),

@@ -55,16 +55,16 @@ USES = {
         "c590b46403e2",
         "tests/services/sla/runtime/test_consumer_group.py",
     ),
-    "services/support/email/imap/imap_folder.py": Use(
+    "services/support/mail/imap/imap_folder.py": Use(
         "_imap", ("imapclient:IMAPClient",), "43e9df95646b", "tests/services/support/mail"
     ),
-    "services/support/email/sending/smtp_client.py": Use(
+    "services/support/mail/sending/smtp_client.py": Use(
         "_drain_helper",
         ("aiosmtplib.protocol",),
         "3308f2bc09f4",
         "tests/services/support/mail/test_large_emails.py",
     ),
-    "services/support/inbox/smtp_server.py": Use(
+    "services/support/tickets/inbox/smtp_server.py": Use(
         "_reader",
         ("aiosmtpd.smtp:SMTP",),
         "895f1864684b",

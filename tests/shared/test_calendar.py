@@ -12,7 +12,7 @@ from pydantic import TypeAdapter
 
 from garant.time import parse_instant
 from services.audit.figures.format_values import format_local_time
-from services.support.email.writing.translations import email_locale
+from services.support.mail.writing.translations import email_locale
 from shared import calendar
 from shared.settings import ZoneName
 

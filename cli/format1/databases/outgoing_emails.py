@@ -14,8 +14,8 @@ from cli.format1.databases.old_database import OldDatabase, Values
 from cli.format1.databases.positions import is_handled
 from garant import events
 from garant.events.codec import decode_emitted_event, encode
-from services.support.email.reading.threads import message_id_digest
-from services.support.email.sending.outbox import make_id
+from services.support.mail.reading.threads import message_id_digest
+from services.support.mail.sending.outbox import make_id
 from services.support.tables import ERASED, PENDING
 from shared.topics import DEADLINES, NOTICES, QUOTA
 

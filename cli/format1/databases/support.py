@@ -11,7 +11,7 @@ from cli.format1.databases.old_database import OldDatabase, Values
 from cli.format1.databases.outgoing_emails import convert_notifications, convert_ticket_emails
 from cli.format1.databases.positions import merge_positions
 from cli.format1.databases.tickets import derive_ticket_values
-from services.support.email.reading.automatic_email import AutomaticKind
+from services.support.mail.reading.automatic_email import AutomaticKind
 from services.support.tables import ERASED
 from services.support.tickets.full_text import index_ticket
 from shared.topics import TICKET_EVENTS

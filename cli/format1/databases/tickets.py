@@ -9,7 +9,7 @@ import msgspec
 from cli.format1.databases.old_database import OldDatabase, Values
 from cli.format1.databases.outgoing_emails import read_threads
 from garant.time import parse_instant
-from services.support.email.reading.threads import message_id_digest
+from services.support.mail.reading.threads import message_id_digest
 from services.support.tickets.ticket_events import email_origin
 
 _MOVED, _EMAIL = "assigned/", "mail/"

@@ -1,1 +1,1 @@
-"""Installation-wide features in the support service: sign-in, staff, profile, backups and setup."""
+"""What belongs to the whole installation: the vendor's profile, backups, setup, and rejected events."""

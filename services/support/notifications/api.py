@@ -26,8 +26,7 @@ from garant.client.support.notifications import (
 from garant.client.support.staff import TicketEmails
 from garant.client.support.staff_alerts import StaffAlert
 from garant.errors import NotFound
-from services.support.contacts.opt_outs import opt_out_subscriber, read_opt_outs
-from services.support.email.sending.outbox import cancel_waiting
+from services.support.mail.sending.outbox import cancel_waiting
 from services.support.notifications.customer_emails import queue_credit_emails, queue_statement_emails
 from services.support.notifications.customer_names import store_customer_names
 from services.support.notifications.deliveries import read_deliveries
@@ -45,13 +44,14 @@ from services.support.notifications.invoice_emails import (
 )
 from services.support.notifications.paused_addresses import find_paused, resume_address
 from services.support.notifications.pending_notifications import list_pending
-from services.support.notifications.recipients import list_ticket_emails, switch_ticket_emails
 from services.support.notifications.staff_alerts import queue_alert
 from services.support.notifications.status_page import queue_status_notifications
+from services.support.people.contacts.opt_outs import opt_out_subscriber, read_opt_outs
+from services.support.people.staff.recipients import list_ticket_emails, switch_ticket_emails
 from services.support.settings import SupportSettings
 from services.support.tables import ERASURES, outgoing_emails, tickets
 from services.support.tickets.customer_thread import read_own_subjects
-from services.support.tickets.people.erase_contact import erase_emails
+from services.support.tickets.erasure.erase_contact import erase_emails
 from shared.database import Clock, read_transaction, write_transaction
 from shared.requests.support.customer_emails import (
     CreditEmail,

@@ -14,17 +14,17 @@ from garant.client.support.notifications import QueuedEmails
 from garant.email_address import InvalidAddress
 from garant.money import format_amount
 from garant.terms import ALL_WORDS_MOST
-from services.support.contacts.contacts import list_notified_contacts
-from services.support.email.sending.outbox import make_id, queue_email
-from services.support.email.writing.compose_email import AttachedFile, HeaderInjection
-from services.support.email.writing.render_email import render_email
-from services.support.email.writing.translations import email_locale
-from services.support.email.writing.write_email import vendor_values, write_email
 from services.support.installation.profile.store import apply_profile
+from services.support.mail.sending.outbox import make_id, queue_email
+from services.support.mail.writing.compose_email import AttachedFile, HeaderInjection
+from services.support.mail.writing.render_email import render_email
+from services.support.mail.writing.translations import email_locale
+from services.support.mail.writing.write_email import vendor_values, write_email
+from services.support.people.contacts.contacts import list_notified_contacts
 from services.support.settings import SupportSettings
-from services.support.subscriptions.accepted_terms import local_zone
-from services.support.subscriptions.plans import read_subscription_names
 from services.support.tables import announced_credits, outgoing_emails
+from services.support.tickets.subscriptions.accepted_terms import local_zone
+from services.support.tickets.subscriptions.plans import read_subscription_names
 from shared.calendar import local_date
 from shared.database import lock_name, upsert
 from shared.database.queues import is_due

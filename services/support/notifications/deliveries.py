@@ -12,7 +12,7 @@ from typing import Any
 from sqlalchemy import Connection, Row, select
 
 from garant.client.support.deliveries import Delivery
-from services.support.email.sending.outbox import make_id
+from services.support.mail.sending.outbox import make_id
 from services.support.notifications.invoice_emails import DOCUMENT_KINDS
 from services.support.tables import outgoing_emails
 from shared.database.long_lists import select_in

@@ -6,14 +6,14 @@ from urllib.parse import quote
 
 from sqlalchemy import Connection
 
-from services.support.email.reading.own_addresses import is_our_mailbox
-from services.support.email.writing.translations import severity_names
 from services.support.installation.profile.store import apply_profile
+from services.support.mail.reading.own_addresses import is_our_mailbox
+from services.support.mail.writing.translations import severity_names
 from services.support.notifications.customer_names import read_customer_names
-from services.support.notifications.email_staff import email_staff
-from services.support.notifications.recipients import list_ticket_staff
+from services.support.people.staff.email_staff import email_staff
+from services.support.people.staff.recipients import list_ticket_staff
 from services.support.settings import SupportSettings
-from services.support.subscriptions.accepted_terms import local_zone, read_severity_words
+from services.support.tickets.subscriptions.accepted_terms import local_zone, read_severity_words
 from services.support.tickets.ticket_commands import find_person
 from services.support.tickets.ticket_events import get_ticket, note_customer_message
 from shared.alerts.wording import AlertText, alert_locale, name_origin

@@ -14,12 +14,12 @@ from garant.client.support.notifications import IncidentEmails, QueuedEmails, To
 from garant.email_address import InvalidAddress
 from garant.errors import InvalidRequest
 from garant.time import Instant
-from services.support.contacts.contacts import is_notified, list_contacts_of
-from services.support.contacts.opt_outs import record_opt_out
-from services.support.email.writing.compose_email import HeaderInjection
 from services.support.installation.profile.store import apply_profile
+from services.support.mail.writing.compose_email import HeaderInjection
 from services.support.notifications.paused_addresses import find_paused
 from services.support.notifications.status_page import contact_email_id, queue_status_email
+from services.support.people.contacts.contacts import is_notified, list_contacts_of
+from services.support.people.contacts.opt_outs import record_opt_out
 from services.support.settings import SupportSettings
 from services.support.tables import contacts, outgoing_emails
 from shared.clock import Clock, wall_clock

@@ -9,14 +9,14 @@ from sqlalchemy import ColumnElement, Connection, or_, select, update
 
 from garant.client.support.contacts import Recipient
 from garant.client.support.notifications import InvoiceEmailDelivery, InvoiceEmailState
-from services.support.email.sending.outbox import UNDELIVERED, erase_statements, get_email, queue_email
-from services.support.email.writing.compose_email import AttachedFile
-from services.support.email.writing.render_email import render_email
-from services.support.email.writing.write_email import vendor_values, write_email
 from services.support.installation.profile.store import apply_profile
+from services.support.mail.sending.outbox import UNDELIVERED, erase_statements, get_email, queue_email
+from services.support.mail.writing.compose_email import AttachedFile
+from services.support.mail.writing.render_email import render_email
+from services.support.mail.writing.write_email import vendor_values, write_email
 from services.support.settings import SupportSettings
 from services.support.tables import ERASURES, outgoing_emails
-from services.support.tickets.people.erase_contact import erase_emails
+from services.support.tickets.erasure.erase_contact import erase_emails
 from shared.clock import Clock
 from shared.requests.support.invoice_email import InvoiceEmail
 

@@ -10,7 +10,7 @@ from msgspec import Struct
 from sqlalchemy import Row
 
 from garant.client.support.staff_alerts import MAX_LISTED
-from services.support.email.reading.severity import SEVERITIES
+from services.support.mail.reading.severity import SEVERITIES
 from shared.alerts.wording import AlertText, name_customer, name_origin
 from shared.locales.locale import Locale
 

@@ -14,8 +14,8 @@ from sqlalchemy import ColumnElement, Connection, Row, exists, func, select, upd
 
 from garant.client.support.notifications import PausedAddress
 from garant.time import DAY, MINUTE
-from services.support.email.sending.bounce_causes import find_cause
-from services.support.email.sending.outbox import UNDELIVERED
+from services.support.mail.sending.bounce_causes import find_cause
+from services.support.mail.sending.outbox import UNDELIVERED
 from services.support.tables import addresses, outgoing_emails
 from shared.database.long_lists import select_in
 

@@ -11,7 +11,7 @@ from garant import events
 from garant.client.support.notifications import Kind, PendingNotification, State
 from garant.events.codec import encode
 from garant.time import MINUTE, Instant
-from services.support.email.sending.outbox import cancel_emails, make_id
+from services.support.mail.sending.outbox import cancel_emails, make_id
 from services.support.tables import PENDING, counters, notifications, terms
 from services.support.tickets.apply_events import DeadlineEvent, ResolutionEvent, is_about_resolution
 from shared.database import Clock, insert_missing, upsert

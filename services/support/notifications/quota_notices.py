@@ -13,7 +13,7 @@ from sqlalchemy import Connection, Row, select
 from garant import events
 from garant.events.codec import decode_emitted_event
 from garant.time import MINUTE
-from services.support.email.sending.outbox import cancel_emails, make_id
+from services.support.mail.sending.outbox import cancel_emails, make_id
 from services.support.notifications.pending_notifications import ObsoleteNotification, set_state
 from services.support.tables import PENDING, notifications, outgoing_emails
 

@@ -20,8 +20,8 @@ from garant.client.support.staff_alerts import (
 )
 from services.support.installation.profile.store import apply_profile
 from services.support.notifications.customer_names import read_customer_names
-from services.support.notifications.email_staff import email_staff
-from services.support.notifications.recipients import list_alert_recipients
+from services.support.people.staff.email_staff import email_staff
+from services.support.people.staff.recipients import list_alert_recipients
 from services.support.settings import SupportSettings
 from services.support.tables import (
     OUTAGE_RAISE_KEY,

@@ -18,15 +18,15 @@ from garant.client.support.notifications import NotificationState
 from garant.client.support.staff_alerts import SETTLED_MINUTES
 from garant.errors import InvalidRequest
 from garant.time import MINUTE, Instant, parse_instant
-from services.support.contacts.contacts import find_by_address
-from services.support.contacts.opt_outs import read_opt_outs
-from services.support.email.sending.outbox import cancel_waiting, queue_email
-from services.support.email.writing.compose_email import Email
-from services.support.email.writing.render_email import render_email
-from services.support.email.writing.translations import email_locale, format_instant
-from services.support.email.writing.write_email import AUTOMATIC_HEADERS, write_email
 from services.support.installation.profile.store import apply_profile
+from services.support.mail.sending.outbox import cancel_waiting, queue_email
+from services.support.mail.writing.compose_email import Email
+from services.support.mail.writing.render_email import render_email
+from services.support.mail.writing.translations import email_locale, format_instant
+from services.support.mail.writing.write_email import AUTOMATIC_HEADERS, write_email
 from services.support.notifications.paused_addresses import find_paused, resume_address
+from services.support.people.contacts.contacts import find_by_address
+from services.support.people.contacts.opt_outs import read_opt_outs
 from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails
 from shared.calendar import UnknownZone

@@ -11,7 +11,7 @@ from garant import events
 from garant.choices import Language
 from garant.terms import Terms
 from garant.time import Instant
-from services.support.email.writing.translations import (
+from services.support.mail.writing.translations import (
     email_locale,
     format_instant,
     format_percent,

@@ -19,9 +19,9 @@ from garant.events import TermsNoticeDue, TermsPublished
 from garant.events.codec import Undecodable, decode_event
 from garant.terms import BUILT_IN, Terms
 from services.support.notifications.pending_notifications import ObsoleteNotification
-from services.support.subscriptions.accepted_terms import accepted_terms
-from services.support.subscriptions.plans import read_plans
 from services.support.tables import PENDING, notifications, subscriptions, terms, terms_records
+from services.support.tickets.subscriptions.accepted_terms import accepted_terms
+from services.support.tickets.subscriptions.plans import read_plans
 from shared.database import WriteWatch, read_transaction
 from shared.terms.affected import changes_words, pair_plans
 from shared.terms.store import read_records

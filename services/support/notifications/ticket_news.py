@@ -16,17 +16,17 @@ import structlog
 from sqlalchemy import Connection, Engine, Row, Select, func, select, text, update
 
 from garant.time import DAY, SECOND
-from services.support.email.writing.translations import severity_names
 from services.support.installation.profile.store import apply_profile
+from services.support.mail.writing.translations import severity_names
 from services.support.notifications.customer_names import read_customer_names
-from services.support.notifications.email_staff import email_staff
 from services.support.notifications.news_wording import News, describe_news, sort_by_urgency
-from services.support.notifications.recipients import list_ticket_emails
 from services.support.notifications.staff_alerts import list_told
+from services.support.people.staff.email_staff import email_staff
+from services.support.people.staff.named_tickets import find_repeated_subject
+from services.support.people.staff.recipients import list_ticket_emails
 from services.support.settings import SupportSettings
-from services.support.subscriptions.accepted_terms import local_zone, read_severity_words
 from services.support.tables import NEW_REPLY, counters, mailbox_connections, messages, ticket_events, tickets
-from services.support.tickets.people.staff_emails import find_repeated_subject
+from services.support.tickets.subscriptions.accepted_terms import local_zone, read_severity_words
 from services.support.tickets.ticket_commands import find_person
 from services.support.tickets.ticket_events import email_origin, get_ticket, is_from_help_desk, opening_email
 from shared.alerts.pacing import BURST, is_flooding

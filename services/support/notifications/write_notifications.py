@@ -17,29 +17,29 @@ from garant.client.support.contacts import Recipient
 from garant.events.codec import decode_emitted_event
 from garant.time import MINUTE, SECOND, Instant
 from services.support import metrics
-from services.support.contacts.contacts import list_notified_contacts
-from services.support.email.reading.parse_email import parse_email
-from services.support.email.sending.outbox import get_email, make_id
 from services.support.installation.profile.store import apply_profile
+from services.support.mail.reading.parse_email import parse_email
+from services.support.mail.sending.outbox import get_email, make_id
 from services.support.notifications.customer_emails import queue_notice
 from services.support.notifications.customer_names import read_customer_names
 from services.support.notifications.pending_notifications import ObsoleteNotification, set_state
 from services.support.notifications.quota_notices import QuotaUnsettled, settle_quota_notice
-from services.support.notifications.recipients import list_ticket_staff
 from services.support.notifications.template_values import deadline_values, quota_values, terms_values
 from services.support.notifications.terms_notices import PlanAwaited, TermsUnknown, find_notice
 from services.support.notifications.ticket_news import announce_tickets
+from services.support.people.contacts.contacts import list_notified_contacts
+from services.support.people.staff.named_tickets import record_named_tickets
+from services.support.people.staff.recipients import list_ticket_staff
 from services.support.settings import SupportSettings
-from services.support.subscriptions.accepted_terms import (
+from services.support.tables import PENDING, notifications, quotas, subscriptions, tickets
+from services.support.tickets.apply_events import is_about_resolution
+from services.support.tickets.subscriptions.accepted_terms import (
     accepted_terms,
     keeps_built_in_terms,
     local_zone,
     read_severity_words,
 )
-from services.support.subscriptions.plans import read_subscription_names, read_terms
-from services.support.tables import PENDING, notifications, quotas, subscriptions, tickets
-from services.support.tickets.apply_events import is_about_resolution
-from services.support.tickets.people.staff_emails import record_named_tickets
+from services.support.tickets.subscriptions.plans import read_subscription_names, read_terms
 from shared.alerts.wording import alert_locale, name_customer
 from shared.calendar import add_months, local_date, term_of
 from shared.database import Clock, lock_name, read_transaction, write_transaction

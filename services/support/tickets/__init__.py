@@ -1,0 +1,1 @@
+"""Tickets: where they come from, their deadlines, and what staff do with them."""

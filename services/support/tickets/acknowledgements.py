@@ -14,18 +14,18 @@ from garant.choices import Language
 from garant.client.support.contacts import NO_CUSTOMER, Recipient
 from garant.client.support.outages import TicketIncident, TicketOutage
 from garant.time import HOUR
-from services.support.contacts.tagged_addresses import find_by_sender
-from services.support.email.reading.threads import reply_subject
-from services.support.email.writing.render_email import RenderedEmail, render_email
-from services.support.email.writing.translations import email_locale, format_instant, severity_names
-from services.support.email.writing.write_email import NO_AUTOMATIC_REPLIES
 from services.support.installation.profile.store import apply_profile
+from services.support.mail.reading.threads import reply_subject
+from services.support.mail.writing.render_email import RenderedEmail, render_email
+from services.support.mail.writing.translations import email_locale, format_instant, severity_names
+from services.support.mail.writing.write_email import NO_AUTOMATIC_REPLIES
 from services.support.metrics import AcknowledgementResult
+from services.support.people.contacts.tagged_addresses import find_by_sender
 from services.support.settings import SupportSettings
-from services.support.subscriptions.accepted_terms import local_zone, read_severity_words
 from services.support.tables import outgoing_emails
-from services.support.tickets.people.participant_choices import address_digest
-from services.support.tickets.people.participants import read_participants
+from services.support.tickets.participants.participant_choices import address_digest
+from services.support.tickets.participants.participants import read_participants
+from services.support.tickets.subscriptions.accepted_terms import local_zone, read_severity_words
 from services.support.tickets.ticket_emails import queue_ticket_email
 from services.support.tickets.ticket_events import update_ticket
 from shared.clock import Clock

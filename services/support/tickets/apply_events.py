@@ -7,12 +7,12 @@ from typing import Any
 from sqlalchemy import Connection, Row, select
 
 from garant import events
-from services.support.email.sending.outbox import cancel_waiting
+from services.support.mail.sending.outbox import cancel_waiting
 from services.support.metrics import AcknowledgementResult
 from services.support.settings import SupportSettings
-from services.support.subscriptions.accepted_terms import accepted_terms
 from services.support.tables import outgoing_emails, tickets
 from services.support.tickets.acknowledgements import acknowledge_ticket
+from services.support.tickets.subscriptions.accepted_terms import accepted_terms
 from services.support.tickets.ticket_events import get_ticket, update_ticket
 from shared.database import Clock
 

@@ -15,13 +15,13 @@ from sqlalchemy import Connection, Row, Select, func, select
 
 from garant.client.support.contacts import NO_CUSTOMER
 from garant.email_address import domain_of
-from services.support.contacts.domains import list_domains
-from services.support.contacts.tagged_addresses import read_owners
-from services.support.email.reading.own_addresses import is_colleague, is_same_organization
+from services.support.mail.reading.own_addresses import is_colleague, is_same_organization
+from services.support.people.contacts.domains import list_domains
+from services.support.people.contacts.tagged_addresses import read_owners
 from services.support.settings import SupportSettings
 from services.support.tables import addresses, contacts, messages, outgoing_emails, tickets
-from services.support.tickets.people.reply_recipients import reply_key
-from services.support.tickets.people.thread_emails import ThreadEmail, read_thread_emails
+from services.support.tickets.participants.reply_recipients import reply_key
+from services.support.tickets.participants.thread_emails import ThreadEmail, read_thread_emails
 from services.support.tickets.ticket_events import find_move_time
 
 

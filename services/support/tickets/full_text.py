@@ -25,9 +25,9 @@ from sqlalchemy import (
     union_all,
 )
 
-from services.support.email.reading.parse_email import parse_email
-from services.support.email.sending.outbox import TEXT_BYTES, get_email
-from services.support.email.writing.render_email import FOOTER_MARK
+from services.support.mail.reading.parse_email import parse_email
+from services.support.mail.sending.outbox import TEXT_BYTES, get_email
+from services.support.mail.writing.render_email import FOOTER_MARK
 from services.support.tables import (
     addresses,
     contacts,

@@ -16,14 +16,14 @@ from garant.client.support.contacts import NO_CUSTOMER
 from garant.client.support.tickets import LiftedMiss, WithdrawalPreview
 from garant.errors import Conflict, InvalidRequest
 from garant.time import Instant
-from services.support.email.reading.severity import SEVERITIES
+from services.support.mail.reading.severity import SEVERITIES
 from services.support.settings import SupportSettings
 from services.support.tables import messages, outgoing_emails
 from services.support.tickets.move_ticket import ASSIGNMENT, LAST_REPLY, move_texts, move_work
-from services.support.tickets.people.participant_choices import copy_choices, include_people
-from services.support.tickets.people.participants import read_participants
-from services.support.tickets.people.recipient import find_recipient, find_requester_email
-from services.support.tickets.people.reply_recipients import address_reply
+from services.support.tickets.participants.participant_choices import copy_choices, include_people
+from services.support.tickets.participants.participants import read_participants
+from services.support.tickets.participants.recipient import find_recipient, find_requester_email
+from services.support.tickets.participants.reply_recipients import address_reply
 from services.support.tickets.ticket_commands import list_work
 from services.support.tickets.ticket_events import follow_move, lock_ticket, record_event, update_ticket
 from shared.clock import Clock

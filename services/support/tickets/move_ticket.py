@@ -18,12 +18,9 @@ from garant.client.support.contacts import NO_CUSTOMER
 from garant.errors import Conflict, InvalidRequest
 from garant.events.codec import decode_event
 from garant.time import HOUR, Instant
-from services.support.contacts.contacts import list_contacts
-from services.support.email.reading.severity import SEVERITIES
+from services.support.mail.reading.severity import SEVERITIES
+from services.support.people.contacts.contacts import list_contacts
 from services.support.settings import SupportSettings
-from services.support.subscriptions.accepted_terms import local_zone
-from services.support.subscriptions.plans import closing_time_matters
-from services.support.subscriptions.successors import are_joined
 from services.support.tables import (
     OUTAGE_RAISE_KEY,
     messages,
@@ -36,17 +33,20 @@ from services.support.tables import (
     work_entries,
 )
 from services.support.tickets.full_text import index_ticket
-from services.support.tickets.people.participant_choices import (
+from services.support.tickets.participants.participant_choices import (
     address_digest,
     copy_choices,
     include_people,
     read_choices,
     remove_people,
 )
-from services.support.tickets.people.participants import read_participants
-from services.support.tickets.people.recipient import is_left_behind
-from services.support.tickets.people.thread_emails import read_thread_emails
+from services.support.tickets.participants.participants import read_participants
+from services.support.tickets.participants.recipient import is_left_behind
+from services.support.tickets.participants.thread_emails import read_thread_emails
 from services.support.tickets.requester import Requester, contact_of_account, find_requester
+from services.support.tickets.subscriptions.accepted_terms import local_zone
+from services.support.tickets.subscriptions.plans import closing_time_matters
+from services.support.tickets.subscriptions.successors import are_joined
 from services.support.tickets.ticket_commands import describe_work, list_work, next_entry
 from services.support.tickets.ticket_events import (
     NewTicket,

@@ -11,9 +11,9 @@ from sqlalchemy import Connection, func, insert, select
 from garant.client.support.inbox import Attachment
 from garant.client.support.tickets import Note
 from garant.errors import Conflict, NotFound
-from services.support.email.reading.attachments import make_download
-from services.support.email.spool import iterate_pieces, spool
-from services.support.email.writing.compose_email import AttachedFile, media_type
+from services.support.mail.reading.attachments import make_download
+from services.support.mail.spool import iterate_pieces, spool
+from services.support.mail.writing.compose_email import AttachedFile, media_type
 from services.support.tables import note_attachments, notes
 from services.support.tickets.full_text import index_ticket
 from services.support.tickets.ticket_events import lock_ticket

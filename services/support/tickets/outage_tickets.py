@@ -13,14 +13,14 @@ from garant.client.author import current_author
 from garant.client.support.outages import IncidentTicket, IncidentTickets
 from garant.errors import InvalidRequest
 from garant.time import HOUR
-from services.support.contacts.contacts import IS_CONTACT
-from services.support.email.reading.own_addresses import is_colleague
-from services.support.email.reading.received_emails import lock_inbox
+from services.support.mail.reading.own_addresses import is_colleague
+from services.support.mail.reading.received_emails import lock_inbox
+from services.support.people.contacts.contacts import IS_CONTACT
 from services.support.settings import SupportSettings
-from services.support.subscriptions.outages import KnownOutages, store_outages
 from services.support.tables import OUTAGE_RAISE_KEY, contacts, messages, notes, outgoing_emails, tickets
-from services.support.tickets.people.participants import read_participants
+from services.support.tickets.participants.participants import read_participants
 from services.support.tickets.replies import answer_ticket
+from services.support.tickets.subscriptions.outages import KnownOutages, store_outages
 from services.support.tickets.ticket_events import (
     email_origin,
     get_ticket,

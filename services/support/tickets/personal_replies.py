@@ -8,17 +8,17 @@ from sqlalchemy import Connection, Row, select
 
 from garant.choices import Language
 from garant.client.author import current_author
-from services.support.email.reading.received_emails import get_message
-from services.support.email.sending.outbox import with_text
-from services.support.email.sending.packed_emails import read_emails
-from services.support.email.writing.render_email import Quote, RenderedEmail, render_personal_reply
-from services.support.email.writing.translations import format_instant
 from services.support.installation.profile.store import read_profile
+from services.support.mail.reading.received_emails import get_message
+from services.support.mail.sending.outbox import with_text
+from services.support.mail.sending.packed_emails import read_emails
+from services.support.mail.writing.render_email import Quote, RenderedEmail, render_personal_reply
+from services.support.mail.writing.translations import format_instant
 from services.support.settings import SupportSettings
-from services.support.subscriptions.accepted_terms import local_zone
 from services.support.tables import messages, outgoing_emails, staff_signatures
-from services.support.tickets.people.recipient import BY_CUSTOMER
-from services.support.tickets.people.thread_emails import read_thread_emails
+from services.support.tickets.participants.recipient import BY_CUSTOMER
+from services.support.tickets.participants.thread_emails import read_thread_emails
+from services.support.tickets.subscriptions.accepted_terms import local_zone
 from shared.user_input.quoted_history import read_new_text
 
 _MAX_QUOTE_LENGTH = 10_000

@@ -10,15 +10,15 @@ from sqlalchemy import Connection, select
 
 from garant.client.support.contacts import Recipient
 from garant.errors import Conflict, InvalidRequest
-from services.support.email.reading.own_addresses import is_our_mailbox
-from services.support.email.writing.compose_email import AttachedFile
-from services.support.email.writing.render_email import render_reply
 from services.support.installation.profile.store import apply_profile
+from services.support.mail.reading.own_addresses import is_our_mailbox
+from services.support.mail.writing.compose_email import AttachedFile
+from services.support.mail.writing.render_email import render_reply
 from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails
 from services.support.tickets.full_text import index_ticket
-from services.support.tickets.people.participants import Participants, read_participants
-from services.support.tickets.people.reply_recipients import address_reply
+from services.support.tickets.participants.participants import Participants, read_participants
+from services.support.tickets.participants.reply_recipients import address_reply
 from services.support.tickets.personal_replies import write_personal_reply
 from services.support.tickets.ticket_commands import record_response
 from services.support.tickets.ticket_emails import queue_ticket_email, write_ticket_email

@@ -12,12 +12,12 @@ from sqlalchemy import Connection, Row, select
 from garant.choices import LANGUAGES
 from garant.client.support.contacts import NO_CUSTOMER, Contact
 from garant.errors import InvalidRequest, NotFound
-from services.support.contacts.contacts import get_contact
 from services.support.installation.profile.store import apply_profile
+from services.support.people.contacts.contacts import get_contact
 from services.support.settings import SupportSettings
-from services.support.subscriptions.accepted_terms import local_zone
-from services.support.subscriptions.successors import FollowSuccessors, read_successors
 from services.support.tables import subscriptions
+from services.support.tickets.subscriptions.accepted_terms import local_zone
+from services.support.tickets.subscriptions.successors import FollowSuccessors, read_successors
 from shared.calendar import local_date
 
 

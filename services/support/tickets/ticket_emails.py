@@ -13,14 +13,14 @@ from sqlalchemy import Connection, Row, select
 
 from garant.client.support.contacts import Recipient
 from garant.email_address import InvalidAddress
-from services.support.email.reading.threads import link_message, reply_subject
-from services.support.email.sending.outbox import queue_email
-from services.support.email.writing.compose_email import AttachedFile, Email, HeaderInjection
-from services.support.email.writing.render_email import RenderedEmail
-from services.support.email.writing.write_email import write_email
+from services.support.mail.reading.threads import link_message, reply_subject
+from services.support.mail.sending.outbox import queue_email
+from services.support.mail.writing.compose_email import AttachedFile, Email, HeaderInjection
+from services.support.mail.writing.render_email import RenderedEmail
+from services.support.mail.writing.write_email import write_email
 from services.support.settings import SupportSettings
 from services.support.tables import messages
-from services.support.tickets.people.recipient import BY_CUSTOMER
+from services.support.tickets.participants.recipient import BY_CUSTOMER
 from shared.clock import Clock
 
 _MOST_REFERENCES = 20

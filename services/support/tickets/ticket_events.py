@@ -16,9 +16,6 @@ from garant import events
 from garant.errors import Conflict, InvalidRequest, NotFound
 from garant.events.codec import decode_event
 from garant.time import MINUTE, Instant
-from services.support.subscriptions.accepted_terms import accepted_terms
-from services.support.subscriptions.outages import KnownOutages, may_down_be_slower
-from services.support.subscriptions.plans import closing_time_matters, read_terms
 from services.support.tables import (
     EVENT_OUTBOX,
     messages,
@@ -29,6 +26,9 @@ from services.support.tables import (
     work_entries,
 )
 from services.support.tickets.requester import Requester
+from services.support.tickets.subscriptions.accepted_terms import accepted_terms
+from services.support.tickets.subscriptions.outages import KnownOutages, may_down_be_slower
+from services.support.tickets.subscriptions.plans import closing_time_matters, read_terms
 from shared.calendar import local_date
 from shared.database import Clock, insert_missing, lock_name, next_number
 

@@ -7,19 +7,19 @@ from typing import Any
 from sqlalchemy import Connection, Row, select
 
 from garant.client.support.tickets import ResolutionStatus, SlaStatus, Ticket, TicketDetails
-from services.support.email.reading.received_emails import with_files
-from services.support.email.sending.outbox import with_text
-from services.support.email.sending.packed_emails import read_emails
+from services.support.mail.reading.received_emails import with_files
+from services.support.mail.sending.outbox import with_text
+from services.support.mail.sending.packed_emails import read_emails
 from services.support.settings import SupportSettings
-from services.support.subscriptions.accepted_terms import local_zone
-from services.support.subscriptions.remaining_quota import has_quota_on, list_remaining_quotas
-from services.support.subscriptions.successors import find_current_subscription
 from services.support.tables import messages, outbox, outgoing_emails, ticket_events
 from services.support.tickets.notes import list_notes
-from services.support.tickets.people.change_requester import list_possible_requesters
-from services.support.tickets.people.participants import read_participants
-from services.support.tickets.people.reply_recipients import address_reply
+from services.support.tickets.participants.change_requester import list_possible_requesters
+from services.support.tickets.participants.participants import read_participants
+from services.support.tickets.participants.reply_recipients import address_reply
 from services.support.tickets.reminders import find_return_time
+from services.support.tickets.subscriptions.accepted_terms import local_zone
+from services.support.tickets.subscriptions.remaining_quota import has_quota_on, list_remaining_quotas
+from services.support.tickets.subscriptions.successors import find_current_subscription
 from services.support.tickets.ticket_commands import list_work
 from services.support.tickets.ticket_events import get_ticket
 from services.support.tickets.undelivered_replies import waits_for_customer

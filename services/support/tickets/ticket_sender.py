@@ -16,14 +16,14 @@ from garant.client.support.contacts import NO_CUSTOMER, Contact
 from garant.client.support.tickets import LikelyCustomer, TicketSender
 from garant.email_address import domain_of
 from garant.errors import InvalidRequest
-from services.support.contacts.contacts import IS_CONTACT, put_contact
-from services.support.contacts.domains import keep_company_domains, list_domain_accounts
-from services.support.contacts.tagged_addresses import find_by_sender, read_owners
-from services.support.email.reading.own_addresses import is_colleague
+from services.support.mail.reading.own_addresses import is_colleague
+from services.support.people.contacts.contacts import IS_CONTACT, put_contact
+from services.support.people.contacts.domains import keep_company_domains, list_domain_accounts
+from services.support.people.contacts.tagged_addresses import find_by_sender, read_owners
 from services.support.settings import SupportSettings
 from services.support.tables import addresses, contacts, messages, tickets
-from services.support.tickets.people.recipient import BY_CUSTOMER, find_requester_email
-from services.support.tickets.people.thread_emails import find_emails_naming, read_thread_emails
+from services.support.tickets.participants.recipient import BY_CUSTOMER, find_requester_email
+from services.support.tickets.participants.thread_emails import find_emails_naming, read_thread_emails
 from services.support.tickets.ticket_events import (
     email_origin,
     lock_current_ticket,

@@ -15,7 +15,7 @@ from sqlalchemy import ColumnElement, Engine, Row, case, select, union
 
 from garant.events import TicketReopened
 from garant.time import MINUTE
-from services.support.email.sending.outbox import UNDELIVERED
+from services.support.mail.sending.outbox import UNDELIVERED
 from services.support.tables import outgoing_emails, tickets
 from services.support.tickets.ticket_events import lock_ticket, record_event, update_ticket
 from shared.database import Clock, read_transaction, write_transaction

@@ -20,12 +20,12 @@ from sqlalchemy import Engine, Row, func, select
 from garant.terms import BUILT_IN_VERSION, Terms
 from garant.time import MINUTE
 from services.support import metrics
-from services.support.email.reading.severity import SEVERITIES
+from services.support.mail.reading.severity import SEVERITIES
 from services.support.settings import SupportSettings
-from services.support.subscriptions.accepted_terms import accepted_terms
-from services.support.subscriptions.plans import list_all_terms, plan_on, read_plans
 from services.support.tables import outbox, plan_changes, subscriptions, terms_records, ticket_events, tickets
 from services.support.tickets.apply_events import drop_deadline
+from services.support.tickets.subscriptions.accepted_terms import accepted_terms
+from services.support.tickets.subscriptions.plans import list_all_terms, plan_on, read_plans
 from services.support.tickets.ticket_events import lock_ticket
 from shared.calendar import day_start, local_date
 from shared.database import Clock, WriteWatch, read_transaction, write_transaction

@@ -11,14 +11,14 @@ from garant.client.support.outbox import ListedEmail
 from garant.client.support.ticket_groups import group_tickets
 from garant.client.support.tickets import Ticket
 from garant.client.support.worklist import OpenTickets, TicketGroup, UnclassifiedWork, Worklist
-from services.support.email.sending.outbox import UNDELIVERED
-from services.support.subscriptions.accepted_terms import accepted_terms
-from services.support.subscriptions.plans import is_always_promised
-from services.support.subscriptions.remaining_quota import list_remaining_quotas, read_quota_promises
-from services.support.subscriptions.successors import read_successors
+from services.support.mail.sending.outbox import UNDELIVERED
 from services.support.tables import messages, outgoing_emails, subscriptions, tickets, work_entries
-from services.support.tickets.people.recipient import BY_CUSTOMER, find_recipient
+from services.support.tickets.participants.recipient import BY_CUSTOMER, find_recipient
 from services.support.tickets.reminders import is_set_aside
+from services.support.tickets.subscriptions.accepted_terms import accepted_terms
+from services.support.tickets.subscriptions.plans import is_always_promised
+from services.support.tickets.subscriptions.remaining_quota import list_remaining_quotas, read_quota_promises
+from services.support.tickets.subscriptions.successors import read_successors
 from services.support.tickets.ticket_events import is_from_help_desk
 from services.support.tickets.ticket_queries import TicketRow, ticket_at
 from services.support.tickets.undelivered_replies import WAITS_FOR_CUSTOMER, is_stuck

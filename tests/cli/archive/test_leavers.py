@@ -22,9 +22,9 @@ from services.billing.stripe_sync.history import History
 from services.billing.stripe_sync.store import read_histories, store_histories
 from services.status import restore_watch as status_watch
 from services.support import restore_watch as support_watch
-from services.support.email.sending.due_emails import select_due_emails
-from services.support.email.sending.outbox import queue_email
 from services.support.installation.backups.review import start_review
+from services.support.mail.sending.due_emails import select_due_emails
+from services.support.mail.sending.outbox import queue_email
 from services.support.tables import outgoing_emails
 from shared.database import read_transaction, write_transaction
 from shared.database.outbox_check import DatabaseBehind

@@ -16,7 +16,7 @@ from services.billing import tables as billing_tables
 from services.billing.stripe_sync.history import History
 from services.console.staff.request import NOTICE_COOKIE
 from services.support import tables as support_tables
-from services.support.email.sending.outbox import queue_email
+from services.support.mail.sending.outbox import queue_email
 from shared.database import read_transaction, write_transaction
 from tests.cli.kit.commands import garant, garant_json, refusal, run
 from tests.cli.kit.erasure import ADDRESS, CLOCK, EVERYWHERE, OTHER, Engines, away, engines, find

@@ -14,8 +14,8 @@ from sqlalchemy import Engine, event
 
 from garant.terms import BUILT_IN
 from services.support.api import build_api
-from services.support.email.sending.outbox import queue_email
-from services.support.email.writing.compose_email import AttachedFile
+from services.support.mail.sending.outbox import queue_email
+from services.support.mail.writing.compose_email import AttachedFile
 from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails
 from services.support.tickets.without_support import mark_without_support

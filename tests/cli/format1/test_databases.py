@@ -48,7 +48,7 @@ from services.status.page.subscribers.notifications import addressed
 from services.status.page.subscribers.webhooks.addresses import AddressRules
 from services.support import api as support_api
 from services.support.consumer import TOPICS, ConsumedEvent, handle_events
-from services.support.email.sending.due_emails import select_due_emails
+from services.support.mail.sending.due_emails import select_due_emails
 from services.support.notifications.write_notifications import write_due_notifications
 from shared.database import SENDING, DatabaseUnusable, migrate, open_engine, read_transaction, try_lock
 from shared.topics import CREDITS, DEADLINES, NOTICES, QUOTA, TERMS_EVENTS, UPTIME_CHANGES, Topic

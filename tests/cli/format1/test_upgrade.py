@@ -18,7 +18,7 @@ from cli.format1.databases.convert import CONVERSIONS
 from cli.format1.old_backup import OldBackup
 from cli.main import app
 from garant.client import BILLING, SUPPORT
-from services.support.email.sending.packed_emails import read_emails
+from services.support.mail.sending.packed_emails import read_emails
 from services.support.tables import SUPPORT_DATABASE
 from shared.database import DatabaseUnusable, migrate, open_engine, read_transaction
 from shared.kafka.blocking_reader import partition_offsets, read_topic

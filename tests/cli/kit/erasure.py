@@ -23,8 +23,8 @@ from services.status.page.subscribers.webhooks.addresses import AddressRules
 from services.status.settings import DATABASE
 from services.support import tables as support_tables
 from services.support.api import build_api as build_support_api
-from services.support.email.sending.outbox import queue_email
-from services.support.email.sending.packed_emails import pack_next_email, read_emails
+from services.support.mail.sending.outbox import queue_email
+from services.support.mail.sending.packed_emails import pack_next_email, read_emails
 from services.support.settings import SupportSettings
 from shared.database import read_transaction, write_transaction
 from tests.cli.kit.commands import TOKEN, garant, serve_api

@@ -247,7 +247,7 @@ FOR_CUSTOMERS = (
     f"{TEMPLATES}/portal-pages",
     "services/billing/statements/locales",
     "services/status/page/rendering/translations",
-    "services/support/email/templates",
+    "services/support/mail/templates",
     "shared/figures/translations",
     "shared/terms/wording/translations",
 )

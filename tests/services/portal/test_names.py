@@ -8,7 +8,7 @@ from garant.client import STATUS, SUPPORT
 from garant.client.status.account_month import GET_ACCOUNT_MONTH
 from garant.client.support.profile import UPDATE_PROFILE
 from services.billing.tables import BRANDS
-from services.support.email.writing.brand_email import read_brand
+from services.support.mail.writing.brand_email import read_brand
 from shared.profile.subscription_names import name_subscriptions
 from tests.services.billing.kit.invoice_documents import text_of
 from tests.services.portal.kit.portal import new_portal

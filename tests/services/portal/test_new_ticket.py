@@ -8,12 +8,12 @@ import pytest
 from garant.client import SUPPORT, send_request
 from garant.client.support.profile import GET_PROFILE
 from garant.time import HOUR, MINUTE
-from services.support.email.reading.parse_email import parse_email
-from services.support.inbox.portal_tickets import can_open_tickets
+from services.support.mail.reading.parse_email import parse_email
 from services.support.settings import SupportSettings
 from services.support.tables import activity, messages, outgoing_emails, subscriptions, tickets
 from services.support.tickets.acknowledgements import acknowledge_ticket
-from services.support.tickets.people.erase_contact import erase_contact
+from services.support.tickets.erasure.erase_contact import erase_contact
+from services.support.tickets.inbox.portal_tickets import can_open_tickets
 from shared.database import write_transaction
 from tests.kit.own_words import with_words
 from tests.kit.stored_terms import store_terms

@@ -9,9 +9,9 @@ import pytest
 from sqlalchemy import select
 
 from cli.local.ports import free_port
-from services.support.contacts.contacts import remove_contact
-from services.support.contacts.portal_access import find_due_contact
 from services.support.installation.backups.review import read_review, start_review
+from services.support.people.contacts.contacts import remove_contact
+from services.support.people.contacts.portal_access import find_due_contact
 from services.support.tables import outgoing_emails
 from services.support.tickets.restore_database import pause_sign_in
 from shared.database import read_transaction, wall_clock, write_transaction

@@ -19,7 +19,7 @@ from garant.events import SubscriptionStarted, TicketClassified, TicketClosed
 from garant.money import Amount
 from services.support import app
 from services.support.consumer import read_positions
-from services.support.contacts.contacts import put_contact
+from services.support.people.contacts.contacts import put_contact
 from services.support.tables import (
     SUPPORT_DATABASE,
     messages,

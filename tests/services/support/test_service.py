@@ -23,9 +23,9 @@ from garant.events.codec import decode_emitted_event, decode_event, encode
 from garant.events.origin import ORIGIN
 from garant.money import Amount
 from services.support.app import serve
-from services.support.contacts.contacts import put_contact
-from services.support.email.writing.translations import format_instant
+from services.support.mail.writing.translations import format_instant
 from services.support.metrics import REGISTRY
+from services.support.people.contacts.contacts import put_contact
 from services.support.tables import SUPPORT_DATABASE, messages, outgoing_emails, tickets
 from shared.database import migrate, open_engine, wall_clock, write_transaction
 from shared.kafka.blocking_reader import read_topic

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from services.support.mail_servers.options import DeliveryOptions
+from services.support.mail.servers.options import DeliveryOptions
 from services.support.settings import SupportSettings
 from shared.settings import SettingsInvalid
 

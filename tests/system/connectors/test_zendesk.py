@@ -14,11 +14,11 @@ from garant.time import DAY, MINUTE
 from services.support import metrics
 from services.support.conditions import _find_in_tickets
 from services.support.gauges import update_poll_gauge
-from services.support.help_desks.apply_ticket import apply_ticket
-from services.support.help_desks.polling import poll_desk, poll_help_desks
-from services.support.help_desks.zendesk.diagnosis import diagnose
-from services.support.help_desks.zendesk.source import Source
 from services.support.settings import SupportSettings
+from services.support.tickets.help_desks.apply_ticket import apply_ticket
+from services.support.tickets.help_desks.polling import poll_desk, poll_help_desks
+from services.support.tickets.help_desks.zendesk.diagnosis import diagnose
+from services.support.tickets.help_desks.zendesk.source import Source
 from shared.database import write_transaction
 from tests.kit.waiting import eventually
 from tests.services.support.kit.basics import add_subscription
@@ -131,8 +131,8 @@ def test_each_event_is_recorded_once_with_its_own_time(zendesk, poll, http, hear
 def test_a_kill_within_a_page_loses_and_doubles_nothing(engine, zendesk, poll, http):
     zendesk.save(*(finish(Ticket(id)) for id in range(1, 6)))
     program = f"""
-from services.support.help_desks.polling import SupportSettings, poll_desk
-from services.support.help_desks.zendesk.source import Source
+from services.support.tickets.help_desks.polling import SupportSettings, poll_desk
+from services.support.tickets.help_desks.zendesk.source import Source
 from services.support.tables import SUPPORT_DATABASE
 from shared.database import open_engine
 engine = open_engine({engine.url.render_as_string(hide_password=False)!r}, SUPPORT_DATABASE)

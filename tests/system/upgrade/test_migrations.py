@@ -13,7 +13,7 @@ from sqlalchemy import Engine, column, inspect, select, table
 
 from services.billing.tables import BILLING_DATABASE
 from services.status.settings import DATABASE as STATUS_DATABASE
-from services.support.email.sending.packed_emails import pack_next_email, read_emails
+from services.support.mail.sending.packed_emails import pack_next_email, read_emails
 from services.support.tables import SUPPORT_DATABASE, outgoing_emails
 from shared.database import DatabaseConfig, migrate, open_engine, wanted_schema
 from tests.kit.databases import KINDS, empty_url

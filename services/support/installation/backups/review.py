@@ -9,8 +9,8 @@ from __future__ import annotations
 from sqlalchemy import Connection, delete, exists, func, select
 
 from garant.client.support.backups import RestoreReview
-from services.support.email.sending.outbox import cancel_waiting
-from services.support.email.sending.sending_limits import AUTOMATIC, TO_SUBSCRIBERS, is_held
+from services.support.mail.sending.outbox import cancel_waiting
+from services.support.mail.sending.sending_limits import AUTOMATIC, TO_SUBSCRIBERS, is_held
 from services.support.tables import (
     HELD_UNTIL,
     REREAD_SINCE,

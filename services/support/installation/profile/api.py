@@ -10,9 +10,9 @@ from sqlalchemy import Engine
 
 from garant.client.support.profile import Brand, Profile, SeverityTexts
 from garant.errors import Conflict
-from services.support.email.writing.brand_email import read_brand
 from services.support.installation.profile.store import read_profile, update_profile
-from services.support.subscriptions.accepted_terms import fixed_zone, read_severity_texts
+from services.support.mail.writing.brand_email import read_brand
+from services.support.tickets.subscriptions.accepted_terms import fixed_zone, read_severity_texts
 from shared.database import Clock, read_transaction, wall_clock, write_transaction
 from shared.requests.support.profile import ProfileChange
 

@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from sqlalchemy import Connection, select
 
 from garant.client.support.profile import Profile
-from services.support.email.writing.brand_email import read_brand
+from services.support.mail.writing.brand_email import read_brand
 from services.support.settings import SupportSettings
 from services.support.tables import profile, terms_records
 from shared.database import upsert

@@ -11,14 +11,14 @@ from garant.client.support.setup import MailDiagnosis, SetupResponse, SkippableS
 from garant.email_address import domain_of
 from garant.errors import Conflict
 from garant.terms import BUILT_IN_VERSION
-from services.support.email.sending.sending_limits import TO_CUSTOMERS, TO_SUBSCRIBERS, count_over_budget
-from services.support.help_desks.registry import desks_in_use
-from services.support.inbox.diagnose_mail import diagnose
 from services.support.installation.setup.features import read_features
-from services.support.notifications.recipients import list_alert_recipients, receives_alerts
+from services.support.mail.sending.sending_limits import TO_CUSTOMERS, TO_SUBSCRIBERS, count_over_budget
+from services.support.people.staff.recipients import list_alert_recipients, receives_alerts
 from services.support.settings import SupportSettings
-from services.support.subscriptions.accepted_terms import accepted_terms
 from services.support.tables import skipped_steps
+from services.support.tickets.help_desks.registry import desks_in_use
+from services.support.tickets.inbox.diagnose_mail import diagnose
+from services.support.tickets.subscriptions.accepted_terms import accepted_terms
 from shared.alerts.kinds import parse_kinds
 from shared.database import Clock, insert_missing, read_transaction, write_transaction
 from shared.runtime.demonstration import DEMO_MAIL_DOMAIN

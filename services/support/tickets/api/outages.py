@@ -7,8 +7,8 @@ from sqlalchemy import Engine
 
 from garant.client.support.outages import IncidentTickets, SentReplies
 from garant.errors import InvalidRequest, NotFound
-from services.support.inbox.outage_replies import apply_outage_report
 from services.support.settings import SupportSettings
+from services.support.tickets.inbox.outage_replies import apply_outage_report
 from services.support.tickets.outage_tickets import list_incident_tickets, send_incident_reply
 from shared.database import Clock, read_transaction, write_transaction
 from shared.requests.support.outages import IncidentReply, IncidentTicketQuery, RecentOutages

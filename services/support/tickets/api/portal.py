@@ -18,18 +18,22 @@ from garant.client.support.contacts import NO_CUSTOMER
 from garant.client.support.outages import TicketOutage
 from garant.client.support.portal import HowToWrite, OpenedTicket, OwnEmail, OwnThread, OwnTickets
 from garant.errors import NotFound
-from services.support.email.reading.attachments import download_attachment
-from services.support.email.reading.received_emails import get_message, read_raw_message, with_files
-from services.support.email.reading.threads import ticket_ids_in
-from services.support.email.sending.outbox import get_email, with_text
-from services.support.email.writing.translations import severity_keywords
-from services.support.inbox.portal_tickets import can_open_tickets, open_portal_ticket, read_active_plans
 from services.support.installation.profile.store import read_profile
+from services.support.mail.reading.attachments import download_attachment
+from services.support.mail.reading.received_emails import get_message, read_raw_message, with_files
+from services.support.mail.reading.threads import ticket_ids_in
+from services.support.mail.sending.outbox import get_email, with_text
+from services.support.mail.writing.translations import severity_keywords
 from services.support.settings import SupportSettings
-from services.support.subscriptions.accepted_terms import read_severity_words
-from services.support.subscriptions.outages import KnownOutages
 from services.support.tables import outgoing_emails, tickets
 from services.support.tickets.customer_thread import SharedEmail, list_shared_emails, read_own_subjects
+from services.support.tickets.inbox.portal_tickets import (
+    can_open_tickets,
+    open_portal_ticket,
+    read_active_plans,
+)
+from services.support.tickets.subscriptions.accepted_terms import read_severity_words
+from services.support.tickets.subscriptions.outages import KnownOutages
 from shared.database import Clock, read_transaction, wall_clock, write_transaction
 from shared.requests.support.portal import OpenOwnTicket, OwnTicketQuery
 from shared.user_input.quoted_history import Passage, QuotedHistory

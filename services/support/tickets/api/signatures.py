@@ -6,7 +6,7 @@ from fastapi import APIRouter
 from sqlalchemy import Engine
 
 from garant.client.support.tickets import Signature
-from services.support.installation.staff.api import StaffPath
+from services.support.people.staff.api import StaffPath
 from services.support.tables import staff_signatures
 from services.support.tickets.personal_replies import read_signature
 from shared.database import read_transaction, upsert, write_transaction

@@ -29,13 +29,9 @@ from garant.client.support.tickets import (
 )
 from garant.errors import Conflict, InvalidRequest, InvalidValue, NotFound
 from garant.time import Instant
-from services.support.email.writing.compose_email import AttachedFile
+from services.support.mail.writing.compose_email import AttachedFile
 from services.support.notifications.handover import hand_over
 from services.support.settings import SupportSettings
-from services.support.subscriptions.accepted_terms import local_zone
-from services.support.subscriptions.remaining_quota import has_quota_on
-from services.support.subscriptions.successors import find_current_subscription
-from services.support.subscriptions.work_days import check_work_day
 from services.support.tickets import ticket_commands
 from services.support.tickets.api.large_requests import make_route_class
 from services.support.tickets.api.unseen_changes import refuse_unseen
@@ -49,11 +45,15 @@ from services.support.tickets.merge_tickets import (
 )
 from services.support.tickets.move_ticket import reassign_ticket
 from services.support.tickets.notes import add_note
-from services.support.tickets.people.change_requester import change_requester
-from services.support.tickets.people.participants import choose_participant
+from services.support.tickets.participants.change_requester import change_requester
+from services.support.tickets.participants.participants import choose_participant
 from services.support.tickets.reminders import set_reminder
 from services.support.tickets.replies import answer_ticket
 from services.support.tickets.requester import contact_of_account, find_requester
+from services.support.tickets.subscriptions.accepted_terms import local_zone
+from services.support.tickets.subscriptions.remaining_quota import has_quota_on
+from services.support.tickets.subscriptions.successors import find_current_subscription
+from services.support.tickets.subscriptions.work_days import check_work_day
 from services.support.tickets.ticket_events import (
     NewTicket,
     event_with_key,

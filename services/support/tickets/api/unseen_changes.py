@@ -9,9 +9,9 @@ from sqlalchemy import Connection, Row, func, select
 from garant.errors import Conflict
 from services.support.settings import SupportSettings
 from services.support.tables import messages, outgoing_emails
-from services.support.tickets.people.participants import read_participants
-from services.support.tickets.people.recipient import BY_CUSTOMER
-from services.support.tickets.people.reply_recipients import address_reply
+from services.support.tickets.participants.participants import read_participants
+from services.support.tickets.participants.recipient import BY_CUSTOMER
+from services.support.tickets.participants.reply_recipients import address_reply
 from shared.requests.support.tickets import Seen
 
 

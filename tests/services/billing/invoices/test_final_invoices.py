@@ -21,7 +21,7 @@ from services.billing.invoices.issue import issue_due_invoices
 from services.billing.invoices.price_waivers import list_waivers
 from services.billing.invoices.schedule import list_pending_invoices
 from services.billing.invoices.store import read_document, read_invoice
-from services.support.email.writing.render_email import render_email
+from services.support.mail.writing.render_email import render_email
 from tests.services.billing.kit.basics import CREDIT, ON_BOTH, RULES, Billing, credit, lines, raise_and_cancel
 from tests.services.billing.kit.invoice_documents import scan_qr_code, text_of
 from tests.services.billing.kit.seller import (

@@ -11,8 +11,8 @@ from services.billing.gauges import update_ledger_gauges
 from services.billing.invoices import undelivered as undelivered_invoices
 from services.billing.invoices.emails import send_invoice_emails, send_next
 from services.billing.tables import invoice_emails
-from services.support.email.sending import outbox
-from services.support.email.sending.smtp_client import Accepted, Deferred, Refused
+from services.support.mail.sending import outbox
+from services.support.mail.sending.smtp_client import Accepted, Deferred, Refused
 from services.support.notifications.invoice_emails import erase_customer_emails
 from services.support.tables import outgoing_emails
 from services.support.tickets.worklist import read_undelivered

@@ -7,8 +7,8 @@ import pytest
 from garant.choices import LANGUAGES
 from services.billing.invoices.emails import cancel_emails, write_email
 from services.billing.invoices.store import read_document
-from services.support.email.sending.outbox import get_email
-from services.support.email.sending.smtp_client import Accepted, Refused
+from services.support.mail.sending.outbox import get_email
+from services.support.mail.sending.smtp_client import Accepted, Refused
 from shared.database import write_transaction
 from tests.services.billing.kit.basics import ON_BOTH
 from tests.services.billing.kit.invoice_documents import put

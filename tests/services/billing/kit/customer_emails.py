@@ -9,7 +9,7 @@ from garant.client.support.contacts import Contact
 from garant.time import MINUTE
 from services.billing.customers.email_switches import set_switch
 from services.billing.statements.emails import jobs as sender
-from services.support.contacts.contacts import put_contact
+from services.support.people.contacts.contacts import put_contact
 from services.support.tables import outgoing_emails
 from shared.database import write_transaction
 from tests.services.billing.kit.basics import DEFAULT_RULES

@@ -9,10 +9,10 @@ from msgspec import structs
 from garant.time import HOUR
 from services.billing.invoices.emails import send_next
 from services.billing.invoices.undelivered import follow_deliveries
-from services.support.email.sending.bounces import Bounce
-from services.support.email.sending.due_emails import record_result, select_due_emails
-from services.support.email.sending.record_bounce import record_bounce
-from services.support.email.sending.smtp_client import Accepted
+from services.support.mail.sending.bounces import Bounce
+from services.support.mail.sending.due_emails import record_result, select_due_emails
+from services.support.mail.sending.record_bounce import record_bounce
+from services.support.mail.sending.smtp_client import Accepted
 from shared.database import write_transaction
 from shared.web.support_client import SupportClient
 from tests.services.billing.kit.basics import RULES

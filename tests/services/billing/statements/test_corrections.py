@@ -13,8 +13,8 @@ from services.billing.customers.email_switches import skip_after_restore
 from services.billing.statements.emails.changes import find_changes, summarize
 from services.billing.tables import counters, sent_statements
 from services.status.registry.unconfirmed.downtime import ReportedSpan
-from services.support.email.sending.due_emails import record_result, select_due_emails
-from services.support.email.sending.smtp_client import Accepted, Refused
+from services.support.mail.sending.due_emails import record_result, select_due_emails
+from services.support.mail.sending.smtp_client import Accepted, Refused
 from services.support.notifications import customer_emails
 from shared.database import write_transaction
 from tests.cli.kit.commands import TOKEN, garant, garant_json, serve_api

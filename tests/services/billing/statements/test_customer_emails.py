@@ -25,8 +25,8 @@ from services.billing.subscriptions.products import store_products
 from services.billing.subscriptions.store import record_event
 from services.billing.tables import BRANDS, email_switches
 from services.support.notifications import customer_emails
-from services.support.subscriptions.store import apply_subscription_events
-from services.support.tickets.people.erase_contact import erase_contact
+from services.support.tickets.erasure.erase_contact import erase_contact
+from services.support.tickets.subscriptions.store import apply_subscription_events
 from shared.database import write_transaction
 from tests.kit.broken_steps import break_for, retry_set_aside
 from tests.services.billing.kit.basics import DEFAULT_RULES, ON_BOTH, credit

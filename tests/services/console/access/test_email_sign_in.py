@@ -21,10 +21,10 @@ from garant.time import HOUR, MINUTE
 from services.console.access.roles import roles_of
 from services.console.settings import ConsoleSettings, SignInMissing
 from services.console.staff.email_sign_in import while_unchanged
-from services.support.email.reading.parse_email import parse_email
 from services.support.installation.backups.review import start_review
-from services.support.installation.sign_in import links
-from services.support.installation.staff import staff_access
+from services.support.mail.reading.parse_email import parse_email
+from services.support.people.sign_in import links
+from services.support.people.staff import staff_access
 from services.support.tables import outgoing_emails
 from shared.database import wall_clock, write_transaction
 from shared.requests.support.staff import StaffLinkRequest, StaffLinkUse

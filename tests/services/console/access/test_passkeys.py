@@ -12,8 +12,8 @@ from garant.client.support.tickets import GET_TICKET, OPEN_TICKET
 from garant.time import DAY, HOUR, MINUTE, format_instant
 from services.support.api import build_api as build_support
 from services.support.installation.backups.review import add_to_review, start_review
-from services.support.installation.sign_in.sessions import store_session
-from services.support.installation.staff.passkeys import CHALLENGE_MS
+from services.support.people.sign_in.sessions import store_session
+from services.support.people.staff.passkeys import CHALLENGE_MS
 from services.support.tables import activity, notes, staff_passkeys, staff_sessions
 from shared.requests.support.backups import RestoreReport
 from shared.security.link_secrets import LINK_SECRET

@@ -7,7 +7,7 @@ from playwright.sync_api import expect
 
 from services.billing.api import build_api
 from services.support.api import build_api as support_api
-from services.support.email.sending.smtp_client import Accepted
+from services.support.mail.sending.smtp_client import Accepted
 from services.support.settings import SupportSettings
 from tests.cli.kit.commands import TOKEN, garant, garant_json, serve_api
 from tests.kit.databases import SetClock

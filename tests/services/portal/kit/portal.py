@@ -12,7 +12,7 @@ from services.console.portal.app import build_app
 from services.console.portal.customer_request import read_session
 from services.console.portal.sessions import Contact, Session
 from services.console.portal.settings import PortalSettings
-from services.support.email.reading.parse_email import parse_email
+from services.support.mail.reading.parse_email import parse_email
 from services.support.tables import outgoing_emails
 from shared.database import wall_clock, write_transaction
 from tests.kit.waiting import eventually

@@ -9,8 +9,8 @@ import pytest
 from cli.commands import alert as alert_command
 from services.status.alerts.api import alert_routes
 from services.status.alerts.delivery import deliver_waiting
-from services.support.email.sending.due_emails import record_result, select_due_emails
-from services.support.email.sending.smtp_client import Accepted, Refused
+from services.support.mail.sending.due_emails import record_result, select_due_emails
+from services.support.mail.sending.smtp_client import Accepted, Refused
 from services.support.settings import SupportSettings
 from shared.database import write_transaction
 from shared.web.api import new_api

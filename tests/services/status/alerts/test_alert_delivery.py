@@ -37,7 +37,7 @@ from services.support.notifications import api as support_api
 from services.support.notifications.staff_alerts import queue_alert
 from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails, staff, tickets
-from services.support.tickets.people.erase_contact import erase_contact
+from services.support.tickets.erasure.erase_contact import erase_contact
 from shared.alerts.kinds import ALERT_KINDS
 from shared.alerts.wording import describe_alert
 from shared.database import write_transaction

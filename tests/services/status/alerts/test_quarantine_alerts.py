@@ -7,7 +7,7 @@ from fastapi.testclient import TestClient
 
 from services.status.alerts import quarantine_alerts
 from services.status.alerts.api import alert_routes
-from services.support.inbox.store import list_quarantined_accounts
+from services.support.tickets.inbox.store import list_quarantined_accounts
 from shared.alerts.kinds import ALERT_KINDS
 from shared.database import read_transaction
 from shared.web.support_client import SupportClient

@@ -24,7 +24,7 @@ from services.status.page.subscribers.notification_delivery import (
     deliver_notifications,
 )
 from services.status.tables import notifications, webhooks
-from services.support.contacts.contacts import put_contact
+from services.support.people.contacts.contacts import put_contact
 from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails
 from shared.database import read_transaction, write_transaction

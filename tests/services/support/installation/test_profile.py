@@ -11,9 +11,9 @@ from PIL import Image, ImageCms
 
 from garant.client.support.profile import GET_BRAND, Brand
 from garant.errors import InvalidRequest
-from services.support.email.reading.attachments import list_attachments
 from services.support.installation.profile import svg_drawing
 from services.support.installation.profile.logo import encode_logo
+from services.support.mail.reading.attachments import list_attachments
 from services.support.tables import outgoing_emails
 from shared.profile.colours import readable_shade
 from tests.kit.logos import BRAND, draw_logo, save

@@ -21,11 +21,9 @@ from garant.events import Event
 from garant.events.codec import decode_event
 from garant.time import Instant, parse_instant
 from services.support.api import build_api
-from services.support.contacts.contacts import put_contact
-from services.support.email.imap.mailbox import FetchedEmail
-from services.support.email.reading.threads import link_message
-from services.support.inbox.ingest_email import ingest_email
-from services.support.inbox.store import HandledEmail
+from services.support.mail.imap.mailbox import FetchedEmail
+from services.support.mail.reading.threads import link_message
+from services.support.people.contacts.contacts import put_contact
 from services.support.settings import SupportSettings
 from services.support.tables import (
     SUPPORT_DATABASE,
@@ -37,6 +35,8 @@ from services.support.tables import (
     ticket_events,
     tickets,
 )
+from services.support.tickets.inbox.ingest_email import ingest_email
+from services.support.tickets.inbox.store import HandledEmail
 from shared.database import next_number, write_transaction
 from tests.kit.api_server import serve_in_thread
 from tests.kit.databases import KINDS, SetClock, migrated_database

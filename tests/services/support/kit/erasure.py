@@ -8,10 +8,10 @@ from email import message_from_bytes
 import pytest
 from sqlalchemy import Engine, select
 
-from services.support.email.reading.attachments import iterate_attachments
-from services.support.email.reading.parse_email import parse_email
-from services.support.email.reading.received_emails import read_raw_message
-from services.support.email.sending.packed_emails import read_emails
+from services.support.mail.reading.attachments import iterate_attachments
+from services.support.mail.reading.parse_email import parse_email
+from services.support.mail.reading.received_emails import read_raw_message
+from services.support.mail.sending.packed_emails import read_emails
 from services.support.tables import messages, metadata
 from shared.database import read_transaction
 from tests.services.support.kit.basics import ANNA, Inbox, add_customers, email

@@ -10,8 +10,8 @@ from contextlib import asynccontextmanager, suppress
 from pathlib import Path
 from typing import Any
 
-from services.support.email.imap.mailbox import FetchedEmail, MailboxState, receive_emails
-from services.support.mail_servers.options import Mailbox
+from services.support.mail.imap.mailbox import FetchedEmail, MailboxState, receive_emails
+from services.support.mail.servers.options import Mailbox
 from tests.kit.mail.servers import MailServer
 from tests.services.support.kit.basics import ANNA
 from tests.services.support.kit.outgoing_emails import make_certificate

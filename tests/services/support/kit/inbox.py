@@ -9,7 +9,7 @@ import pytest
 from sqlalchemy import Engine
 
 from garant.events import TicketClosed
-from services.support.inbox.email_commands import release_email
+from services.support.tickets.inbox.email_commands import release_email
 from services.support.tickets.ticket_events import record_event
 from shared.database import write_transaction
 from tests.services.support.kit.basics import MONDAY, Inbox, SetClock, add_customers, email, support_database

@@ -14,11 +14,11 @@ from typing import Any
 
 from sqlalchemy import Engine, event
 
-from services.support.email.imap.mailbox import FetchedEmail
-from services.support.inbox.ingest_email import ingest_email
-from services.support.inbox.store import read_position
+from services.support.mail.imap.mailbox import FetchedEmail
 from services.support.settings import SupportSettings
 from services.support.tables import SUPPORT_DATABASE
+from services.support.tickets.inbox.ingest_email import ingest_email
+from services.support.tickets.inbox.store import read_position
 from shared.database import open_engine, read_transaction, wall_clock
 from shared.runtime import logs
 from tests.services.support.kit.basics import email, support_settings

@@ -9,11 +9,11 @@ from typing import Any
 
 from sqlalchemy import Engine, select
 
-from services.support.email.imap.mailbox import MailboxState
-from services.support.inbox.smtp_server import start_smtp_servers
-from services.support.inbox.watch_mailbox import watch_mailbox
+from services.support.mail.imap.mailbox import MailboxState
 from services.support.settings import SupportSettings
 from services.support.tables import messages
+from services.support.tickets.inbox.smtp_server import start_smtp_servers
+from services.support.tickets.inbox.watch_mailbox import watch_mailbox
 from shared.database import wall_clock
 from tests.kit.databases import SetClock
 from tests.kit.mail.servers import MailServer

@@ -12,9 +12,9 @@ from garant.client.support.contacts import Contact
 from garant.money import Amount
 from garant.time import MINUTE, Instant, parse_instant
 from services.support.consumer import ConsumedEvent, handle_events
-from services.support.contacts.contacts import put_contact
-from services.support.email.reading.parse_email import ParsedEmail, parse_email
+from services.support.mail.reading.parse_email import ParsedEmail, parse_email
 from services.support.notifications.write_notifications import write_due_notifications
+from services.support.people.contacts.contacts import put_contact
 from services.support.settings import SupportSettings
 from services.support.tables import notifications, outgoing_emails
 from services.support.tickets.requester import Requester

@@ -17,11 +17,11 @@ from garant import events
 from garant.choices import Language
 from garant.client.support.outbox import ListedEmail
 from garant.terms import BUILT_IN, Exact, HolidayHours, Maintenance, Terms, Tier, Tiers, Week
-from services.support.email.sending.delivery import deliver_emails
-from services.support.email.sending.outbox import list_emails, queue_email
-from services.support.email.writing.compose_email import Email, make_message_id
-from services.support.email.writing.render_email import RenderedEmail, render_email
-from services.support.mail_servers.options import DeliveryOptions, SmtpRelay
+from services.support.mail.sending.delivery import deliver_emails
+from services.support.mail.sending.outbox import list_emails, queue_email
+from services.support.mail.servers.options import DeliveryOptions, SmtpRelay
+from services.support.mail.writing.compose_email import Email, make_message_id
+from services.support.mail.writing.render_email import RenderedEmail, render_email
 from services.support.notifications.template_values import terms_values
 from shared.database import read_transaction, wall_clock, write_transaction
 from tests.kit.mail.relay import Relay

@@ -10,10 +10,10 @@ import pytest
 from sqlalchemy import Engine
 
 from garant.events import FirstResponseSent
-from services.support.inbox.store import HandledEmail
 from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails
 from services.support.tickets.acknowledgements import acknowledge_ticket
+from services.support.tickets.inbox.store import HandledEmail
 from services.support.tickets.ticket_events import get_ticket
 from shared.database import write_transaction
 from tests.services.support.kit.basics import ANNA, Inbox, SetClock, add_customers, email, support_settings

@@ -21,13 +21,13 @@ from sqlalchemy import Engine, func, select, update
 from structlog.testing import capture_logs
 
 from cli.local.ports import free_port
-from services.support.email.imap.imap_folder import ImapFolder
-from services.support.email.reading.attachments import read_attachments
-from services.support.email.reading.parse_email import parse_email
-from services.support.email.reading.received_emails import read_raw_message
-from services.support.email.sending.due_emails import select_due_emails
-from services.support.email.sending.packed_emails import pack_next_email, read_emails
-from services.support.email.spool import Spooled, SpoolFailed, spool
+from services.support.mail.imap.imap_folder import ImapFolder
+from services.support.mail.reading.attachments import read_attachments
+from services.support.mail.reading.parse_email import parse_email
+from services.support.mail.reading.received_emails import read_raw_message
+from services.support.mail.sending.due_emails import select_due_emails
+from services.support.mail.sending.packed_emails import pack_next_email, read_emails
+from services.support.mail.spool import Spooled, SpoolFailed, spool
 from services.support.tables import messages, outgoing_emails, raw_messages, shared_files
 from shared.database import write_transaction
 from shared.database.queues import select_due

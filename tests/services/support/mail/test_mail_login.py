@@ -12,11 +12,11 @@ import pytest
 from msgspec.structs import replace
 
 from cli.local.ports import free_port
-from services.support.email.sending.smtp_client import Accepted, Deferred, SmtpConnection
-from services.support.inbox.diagnose_mail import diagnose
-from services.support.mail_servers.mail_login import hide_secrets
-from services.support.mail_servers.options import DeliveryOptions, SendingLimits
+from services.support.mail.sending.smtp_client import Accepted, Deferred, SmtpConnection
+from services.support.mail.servers.mail_login import hide_secrets
+from services.support.mail.servers.options import DeliveryOptions, SendingLimits
 from services.support.settings import SupportSettings
+from services.support.tickets.inbox.diagnose_mail import diagnose
 from shared.settings import SettingsInvalid
 from tests.kit.mail.imap_proxy import imap_proxy
 from tests.kit.token_server import CLIENT_ID, CLIENT_SECRET, token_server
@@ -106,7 +106,7 @@ async def test_a_password_leaves_only_over_trusted_tls_and_a_relay_without_login
     certificate = tmp_path / "ca.pem"
     async with listening_relay(certificate, offers) as (port, seen):
         if offers == "implicit":
-            monkeypatch.setattr("services.support.email.sending.smtp_session._TLS_PORT", port)
+            monkeypatch.setattr("services.support.mail.sending.smtp_session._TLS_PORT", port)
         ca_file = certificate if is_trusted else None
         result = await send(
             SupportSettings(smtp_host="localhost", smtp_port=port, smtp_ca_file=ca_file, **given)
@@ -127,11 +127,11 @@ async def test_a_relay_on_this_machine_needs_no_trusted_certificate(tmp_path, of
 async def test_imap_on_its_plain_port_starts_tls_or_does_not_log_in(mail, far_away, tmp_path, monkeypatch):
     address, receiver, certificate = mail.new_user(), Receiver(), tmp_path / "ca.pem"
     append(mail, address, "a")
-    monkeypatch.setattr("services.support.email.imap.imap_folder._PLAIN_PORT", mail.imap_port)
+    monkeypatch.setattr("services.support.mail.imap.imap_folder._PLAIN_PORT", mail.imap_port)
     async with receiver.receiving(mailbox(mail, address, tls="auto")) as state:
         await until(lambda: "GARANT_SUPPORT_IMAP_TLS=none" in (state.error or ""))
     async with tls_before(mail.imap_port, certificate, starttls=True) as port:
-        monkeypatch.setattr("services.support.email.imap.imap_folder._PLAIN_PORT", port)
+        monkeypatch.setattr("services.support.mail.imap.imap_folder._PLAIN_PORT", port)
         box = mailbox(mail, address, tls="auto", host="localhost", port=port, ca_file=str(certificate))
         async with receiver.receiving(box):
             await until(lambda: receiver.subjects() == ["a"])

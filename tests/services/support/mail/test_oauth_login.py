@@ -8,11 +8,11 @@ import pytest
 from sqlalchemy import select
 from structlog.testing import capture_logs
 
-from services.support.email.sending.delivery import deliver_emails
-from services.support.email.sending.smtp_client import Accepted, Deferred, SmtpConnection
-from services.support.email.server_certificates import list_mail_servers
-from services.support.inbox.diagnose_mail import diagnose
+from services.support.mail.sending.delivery import deliver_emails
+from services.support.mail.sending.smtp_client import Accepted, Deferred, SmtpConnection
+from services.support.mail.server_certificates import list_mail_servers
 from services.support.tables import refresh_tokens
+from services.support.tickets.inbox.diagnose_mail import diagnose
 from shared.database import wall_clock, write_transaction
 from shared.security.certificate_watch import read_expiries
 from tests.kit.mail.oauth_server import OAuthServer

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from services.support.email.imap.mailbox import MailboxState, receive_emails
+from services.support.mail.imap.mailbox import MailboxState, receive_emails
 from tests.kit.mail.imap_proxy import imap_proxy
 from tests.kit.mail.servers import MailServer
 from tests.kit.waiting import until
@@ -127,7 +127,7 @@ async def test_an_email_is_fetched_again_also_where_the_only_other_one_is_damage
 async def test_an_email_that_is_alone_in_the_mailbox_is_given_up_in_the_end(
     mail: MailServer, address: str, receiver: Receiver, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("services.support.email.imap.mailbox._LONGEST_OUTAGE_S", 0.5)
+    monkeypatch.setattr("services.support.mail.imap.mailbox._LONGEST_OUTAGE_S", 0.5)
     append(mail, address, "a")
     with imap_proxy(mail.imap_port) as proxy:
         proxy.answer = lambda line: b"" if b"BODY" in line else None

@@ -7,7 +7,7 @@ from sqlalchemy import update
 
 from garant.choices import Role
 from garant.time import DAY, HOUR, MINUTE
-from services.support.notifications.recipients import list_alert_recipients, list_ticket_staff
+from services.support.people.staff.recipients import list_alert_recipients, list_ticket_staff
 from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails
 from tests.services.support.kit.basics import open_ticket

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from services.support.notifications.recipients import (
+from services.support.people.staff.recipients import (
     list_alert_recipients,
     list_ticket_emails,
     list_ticket_staff,

@@ -11,7 +11,7 @@ import pytest
 from sqlalchemy import Engine, update
 
 from garant.choices import LANGUAGES, Language
-from services.support.email.writing.compose_email import compose_email
+from services.support.mail.writing.compose_email import compose_email
 from services.support.notifications.paused_addresses import MOST_BOUNCES
 from services.support.notifications.status_page import write_status_email
 from services.support.settings import SupportSettings

@@ -13,12 +13,12 @@ from garant.client.support.staff_alerts import MAX_LISTED, AlertedTicket, StaffA
 from garant.time import DAY, HOUR, MINUTE, SECOND, format_instant
 from services.support import backdate
 from services.support.consumer import ConsumedEvent, handle_events
-from services.support.email.reading.parse_email import parse_email
+from services.support.mail.reading.parse_email import parse_email
 from services.support.notifications import ticket_news
 from services.support.notifications.ticket_news import announce_tickets
 from services.support.notifications.write_notifications import write_due_notifications, write_notifications
 from services.support.tables import mailbox_connections, messages, outgoing_emails, staff, tickets
-from services.support.tickets.people.erase_contact import erase_contact, erase_sender
+from services.support.tickets.erasure.erase_contact import erase_contact, erase_sender
 from shared.alerts.pacing import BURST, is_flooding
 from shared.alerts.wording import describe_alert
 from shared.topics import DEADLINES

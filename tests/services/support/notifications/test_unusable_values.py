@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from services.support.installation.staff.staff_access import find_due_link
+from services.support.people.staff.staff_access import find_due_link
 from shared.requests.support.staff import StaffLinkRequest
 from tests.services.support.kit.staff import NOW, add_staff
 

@@ -10,15 +10,15 @@ from garant.choices import LANGUAGES
 from garant.client.support.contacts import Contact
 from garant.errors import NotFound
 from garant.time import DAY, HOUR, MINUTE
-from services.support.contacts.contacts import put_contact, remove_contact
-from services.support.contacts.portal_access import check_session, send_link, start_session
-from services.support.email.reading.parse_email import parse_email
-from services.support.email.sending.due_emails import select_due_emails
-from services.support.installation.sign_in import links
-from services.support.installation.sign_in.links import digest_of
-from services.support.installation.sign_in.sessions import end_session
+from services.support.mail.reading.parse_email import parse_email
+from services.support.mail.sending.due_emails import select_due_emails
+from services.support.people.contacts.contacts import put_contact, remove_contact
+from services.support.people.contacts.portal_access import check_session, send_link, start_session
+from services.support.people.sign_in import links
+from services.support.people.sign_in.links import digest_of
+from services.support.people.sign_in.sessions import end_session
 from services.support.tables import addresses, contacts, metadata, outgoing_emails, sign_in_links
-from services.support.tickets.people.erase_contact import erase_contact
+from services.support.tickets.erasure.erase_contact import erase_contact
 from shared.database import read_transaction, wall_clock, write_transaction
 from shared.security.link_secrets import LINK_SECRET
 from tests.kit.waiting import until

@@ -28,8 +28,8 @@ from garant.events import (
     TicketWithdrawn,
 )
 from garant.time import HOUR, Instant, parse_instant
-from services.support.email.writing.render_email import RenderedEmail
-from services.support.email.writing.translations import format_instant, severity_keywords
+from services.support.mail.writing.render_email import RenderedEmail
+from services.support.mail.writing.translations import format_instant, severity_keywords
 from services.support.tables import (
     addresses,
     contacts,

@@ -14,9 +14,9 @@ from garant.events import FirstResponseSent, ResponseDue, SeverityChanged, Ticke
 from garant.terms import BUILT_IN, BUILT_IN_SUPPORT, SupportTerms
 from garant.time import HOUR, MINUTE, format_instant
 from services.support.installation.profile.store import is_outage_severity_unchosen, read_profile
-from services.support.subscriptions.outages import may_down_be_slower
-from services.support.subscriptions.store import apply_subscription_events
 from services.support.tables import SUPPORT_DATABASE, outgoing_emails, profile, tickets
+from services.support.tickets.subscriptions.outages import may_down_be_slower
+from services.support.tickets.subscriptions.store import apply_subscription_events
 from services.support.tickets.ticket_commands import record_response
 from services.support.tickets.ticket_events import lock_ticket
 from shared.database import migrate, open_engine, write_transaction

@@ -8,10 +8,10 @@ import pytest
 from sqlalchemy import update
 
 from garant.time import MINUTE, format_instant
-from services.support.email.sending.packed_emails import pack_next_email, read_emails
+from services.support.mail.sending.packed_emails import pack_next_email, read_emails
 from services.support.tables import contacts, outgoing_emails, raw_messages, ticket_words
 from services.support.tickets import replies
-from services.support.tickets.people.erase_contact import erase_contact, erase_message, erase_sender
+from services.support.tickets.erasure.erase_contact import erase_contact, erase_message, erase_sender
 from shared.database import write_transaction
 from tests.services.support.kit.basics import (
     ANNA,

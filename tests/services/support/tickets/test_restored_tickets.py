@@ -13,11 +13,8 @@ from garant import events
 from garant.client.support.contacts import Contact
 from garant.events.codec import encode
 from garant.time import HOUR, MINUTE, SECOND, Instant
-from services.support.contacts.contacts import put_contact
-from services.support.email.imap.mailbox import FetchedEmail
-from services.support.help_desks.registry import HELP_DESKS
-from services.support.inbox.ingest_email import ingest_email
-from services.support.inbox.store import HandledEmail
+from services.support.mail.imap.mailbox import FetchedEmail
+from services.support.people.contacts.contacts import put_contact
 from services.support.settings import SupportSettings
 from services.support.tables import (
     ERASURES,
@@ -27,6 +24,9 @@ from services.support.tables import (
     tickets,
     work_entries,
 )
+from services.support.tickets.help_desks.registry import HELP_DESKS
+from services.support.tickets.inbox.ingest_email import ingest_email
+from services.support.tickets.inbox.store import HandledEmail
 from services.support.tickets.restored_tickets import DESK_NAMES
 from shared.database import write_transaction
 from shared.database.outbox_check import PublishedEvent

@@ -11,7 +11,7 @@ import pytest
 from sqlalchemy import Engine, select
 
 from garant.events.codec import decode_event
-from services.support.email.reading.parse_email import parse_email
+from services.support.mail.reading.parse_email import parse_email
 from services.support.tables import outbox, outgoing_emails, ticket_events, tickets
 from shared.database import read_transaction
 from tests.services.support.kit.basics import (

@@ -8,10 +8,10 @@ from sqlalchemy import insert
 
 from cli.commands.email import app
 from garant.time import MINUTE, parse_instant
-from services.support.email.sending.outbox import queue_email
-from services.support.inbox.backlog.choose_emails import mailbox_name
+from services.support.mail.sending.outbox import queue_email
 from services.support.settings import SupportSettings
 from services.support.tables import mailbox_backlog
+from services.support.tickets.inbox.backlog.choose_emails import mailbox_name
 from services.support.tickets.undelivered_replies import follow_replies
 from shared.database import write_transaction
 from tests.kit.databases import SetClock

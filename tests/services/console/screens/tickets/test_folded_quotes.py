@@ -9,7 +9,7 @@ from garant.client import SUPPORT
 from garant.client.support.tickets import GET_TICKET
 from garant.time import HOUR, MINUTE
 from services.console.screens.tickets.timeline import read_timeline
-from services.support.email.reading.parse_email import parse_email
+from services.support.mail.reading.parse_email import parse_email
 from services.support.tables import outgoing_emails, tickets
 from services.support.tickets.acknowledgements import acknowledge_ticket
 from shared.database import write_transaction

@@ -5,7 +5,7 @@ import re
 import pytest
 
 from garant.client import SUPPORT
-from services.support.email.reading.parse_email import parse_email
+from services.support.mail.reading.parse_email import parse_email
 from services.support.tables import outgoing_emails
 from tests.cli.kit.commands import garant
 from tests.services.console.kit.console import form_token, new_console, sign_in

@@ -7,10 +7,10 @@ from playwright.sync_api import expect
 from garant.client import SUPPORT
 from garant.home import home_folder
 from services.console.screens.tickets.organizations import suggest_accounts
-from services.support.help_desks.apply_ticket import apply_ticket
-from services.support.help_desks.desk_ticket import DeskOrganization, DeskTicket
 from services.support.settings import SupportSettings
 from services.support.tables import SUPPORT_DATABASE
+from services.support.tickets.help_desks.apply_ticket import apply_ticket
+from services.support.tickets.help_desks.desk_ticket import DeskOrganization, DeskTicket
 from shared.database import open_engine, wall_clock, write_transaction
 from tests.kit.waiting import eventually
 from tests.services.console.kit.running import find_accessibility_problems, signed_in

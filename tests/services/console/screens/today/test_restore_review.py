@@ -15,7 +15,7 @@ from garant.client.status.incidents import LIST_INCIDENTS
 from garant.client.support.backups import REPORT_RESTORE, RestoreReview
 from garant.time import HOUR
 from services.console.lookups.restore_checklist import build_checklist
-from services.support.email.sending.outbox import queue_email
+from services.support.mail.sending.outbox import queue_email
 from shared.database import write_transaction
 from tests.cli.kit.commands import garant, run
 from tests.cli.kit.vendors import STAFF_NEVER_READ

@@ -7,7 +7,7 @@ from email import message_from_bytes
 from email.policy import default
 
 from garant.time import DAY
-from services.support.email.sending.delivery import deliver_emails
+from services.support.mail.sending.delivery import deliver_emails
 from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails
 from shared.database import wall_clock

@@ -15,8 +15,8 @@ from services.status.page.subscribers.subscriptions import import_subscribers, u
 from services.status.page.subscribers.webhooks.store import add_webhook
 from services.status.tables import incidents, notifications, subscribers, webhook_calls
 from services.support.conditions import _find_in_bounces
-from services.support.email.sending.bounces import Bounce
-from services.support.email.sending.record_bounce import record_bounce
+from services.support.mail.sending.bounces import Bounce
+from services.support.mail.sending.record_bounce import record_bounce
 from services.support.notifications.paused_addresses import find_paused
 from services.support.tables import contacts, outgoing_emails
 from shared.database import read_transaction, write_transaction

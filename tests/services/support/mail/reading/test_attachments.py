@@ -13,8 +13,8 @@ import pytest
 from sqlalchemy import Engine, update
 
 from garant.errors import NotFound
-from services.support.email.reading.attachments import download_attachment, list_attachments
-from services.support.email.sending.packed_emails import read_emails
+from services.support.mail.reading.attachments import download_attachment, list_attachments
+from services.support.mail.sending.packed_emails import read_emails
 from services.support.tables import outgoing_emails, raw_messages
 from shared.database import read_transaction, write_transaction
 from tests.services.support.kit.basics import ANNA, open_ticket, store_email

@@ -8,9 +8,9 @@ import pytest
 
 from garant.client.support.tickets import GET_TICKET
 from services.console.screens.tickets.timeline import read_timeline
-from services.support.email.reading.attachments import list_attachments
-from services.support.email.reading.html_to_text import html_to_text
-from services.support.email.reading.parse_email import parse_email
+from services.support.mail.reading.attachments import list_attachments
+from services.support.mail.reading.html_to_text import html_to_text
+from services.support.mail.reading.parse_email import parse_email
 from tests.services.support.kit.mime import FILE, html, leaf, multi, plain
 
 

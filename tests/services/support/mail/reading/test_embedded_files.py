@@ -10,13 +10,13 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.serialization import pkcs7
 
-from services.support.email.reading import attachments
-from services.support.email.reading.attachments import (
+from services.support.mail.reading import attachments
+from services.support.mail.reading.attachments import (
     count_attachments,
     download_attachment,
     list_attachments,
 )
-from services.support.email.reading.parse_email import parse_email
+from services.support.mail.reading.parse_email import parse_email
 from tests.kit.memory import memory_below
 from tests.services.support.kit.mime import FILE, html, leaf, multi, plain
 

@@ -11,10 +11,10 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from msgspec.structs import asdict, replace
 
-from services.support.email.reading.html_to_text import html_to_text
-from services.support.email.reading.parse_email import ParsedEmail, parse_email
-from services.support.email.sending.bounces import parse_bounce
-from services.support.email.writing.compose_email import compose_email
+from services.support.mail.reading.html_to_text import html_to_text
+from services.support.mail.reading.parse_email import ParsedEmail, parse_email
+from services.support.mail.sending.bounces import parse_bounce
+from services.support.mail.writing.compose_email import compose_email
 from tests.kit.effort import tries
 from tests.services.support.kit.mime import part
 from tests.services.support.kit.outgoing_emails import EMAIL

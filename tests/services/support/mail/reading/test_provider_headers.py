@@ -2,10 +2,10 @@
 
 import pytest
 
-from services.support.email.reading.mime_parts import parse_headers
-from services.support.email.reading.sender_authentication import authenticate_sender
-from services.support.inbox.diagnose_authentication import diagnose_headers
+from services.support.mail.reading.mime_parts import parse_headers
+from services.support.mail.reading.sender_authentication import authenticate_sender
 from services.support.settings import SupportSettings
+from services.support.tickets.inbox.diagnose_authentication import diagnose_headers
 
 WHEN = "Thu, 24 Dec 2026 09:00:00 +0000"
 SENDER = "it@customer.example"

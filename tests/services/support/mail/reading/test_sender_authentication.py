@@ -6,8 +6,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from services.support.email.reading.mime_parts import parse_headers
-from services.support.email.reading.sender_authentication import authenticate_sender, parse_results
+from services.support.mail.reading.mime_parts import parse_headers
+from services.support.mail.reading.sender_authentication import authenticate_sender, parse_results
 from services.support.settings import SupportSettings
 
 OURS = "mail.garant.example"

@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 
 from garant.choices import LANGUAGES, Language
-from services.support.email.reading.severity import SEVERITIES, parse_severity
-from services.support.email.reading.threads import reply_subject, strip_subject, ticket_ids_in
-from services.support.email.writing.translations import severity_names
+from services.support.mail.reading.severity import SEVERITIES, parse_severity
+from services.support.mail.reading.threads import reply_subject, strip_subject, ticket_ids_in
+from services.support.mail.writing.translations import severity_names
 
 OURS = "support@garant.example"
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from services.support.email.sending.bounce_causes import find_cause
+from services.support.mail.sending.bounce_causes import find_cause
 
 REASONS = {
     "authentication": [

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from services.support.email.sending.bounces import Bounce, parse_bounce
+from services.support.mail.sending.bounces import Bounce, parse_bounce
 from tests.services.support.kit.mime import FAILED, report
 
 

@@ -16,13 +16,13 @@ from sqlalchemy.exc import OperationalError
 from structlog.testing import capture_logs
 
 from garant.time import Instant
-from services.support.email.reading.threads import find_linked_ticket
-from services.support.email.sending import delivery
-from services.support.email.sending.bounce_causes import find_cause
-from services.support.email.sending.delivery import deliver_emails
-from services.support.email.sending.due_emails import record_result
-from services.support.email.sending.outbox import queue_email, resend_email
-from services.support.mail_servers.options import DeliveryOptions, SmtpRelay
+from services.support.mail.reading.threads import find_linked_ticket
+from services.support.mail.sending import delivery
+from services.support.mail.sending.bounce_causes import find_cause
+from services.support.mail.sending.delivery import deliver_emails
+from services.support.mail.sending.due_emails import record_result
+from services.support.mail.sending.outbox import queue_email, resend_email
+from services.support.mail.servers.options import DeliveryOptions, SmtpRelay
 from services.support.tables import outgoing_emails
 from shared.database import wall_clock, write_transaction
 from tests.kit.broken_steps import break_for
@@ -44,8 +44,8 @@ ONE_AT_A_TIME = DeliveryOptions(OUR_ADDRESS, poll_s=0.02, connections=1)
 
 ONE_BY_ONE = """
 import asyncio, sys
-from services.support.email.sending.delivery import DeliveryOptions, deliver_emails
-from services.support.email.sending.smtp_client import SmtpRelay
+from services.support.mail.sending.delivery import DeliveryOptions, deliver_emails
+from services.support.mail.sending.smtp_client import SmtpRelay
 from services.support.tables import SUPPORT_DATABASE
 from shared.database import open_engine, wall_clock
 url, port, sender = sys.argv[1:]
@@ -158,7 +158,7 @@ async def test_killed_before_the_relays_answer_is_stored_only_that_email_is_sent
 async def test_stopped_in_order_no_email_is_sent_twice(
     engine: Engine, relay: Relay, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("services.support.email.sending.delivery._GRACE_S", WITHIN_S)
+    monkeypatch.setattr("services.support.mail.sending.delivery._GRACE_S", WITHIN_S)
     names = [str(number) for number in range(12)]
     for _ in range(4):
         relay.plan_next(delay_s=1)

@@ -12,17 +12,17 @@ from sqlalchemy.exc import IntegrityError
 from garant.client.support.outbox import ListedEmail
 from garant.errors import InvalidRequest
 from garant.time import DAY, HOUR, MINUTE, SECOND, Instant
-from services.support.email.sending.bounces import Bounce, new_return_token
-from services.support.email.sending.due_emails import DueEmail, record_result, select_due_emails
-from services.support.email.sending.outbox import (
+from services.support.mail.sending.bounces import Bounce, new_return_token
+from services.support.mail.sending.due_emails import DueEmail, record_result, select_due_emails
+from services.support.mail.sending.outbox import (
     cancel_emails,
     erase_recipient,
     list_emails,
     queue_email,
     resend_email,
 )
-from services.support.email.sending.record_bounce import record_bounce
-from services.support.email.sending.smtp_client import Accepted, Deferred, Refused
+from services.support.mail.sending.record_bounce import record_bounce
+from services.support.mail.sending.smtp_client import Accepted, Deferred, Refused
 from services.support.tables import notifications
 from shared.database import write_transaction
 from tests.services.support.kit.basics import ANNA, SetClock

@@ -14,13 +14,13 @@ from sqlalchemy.exc import IntegrityError
 from zstandard import ZstdError
 
 from bench.sent_invoices import make_brand, write_invoice_emails
-from services.support.email.sending import outbox, packed_emails
-from services.support.email.sending.compress_email import compress_email, decompress_email
-from services.support.email.sending.due_emails import select_due_emails
-from services.support.email.sending.packed_emails import pack_emails, pack_next_email
-from services.support.email.sending.placeholder_sender import replace_placeholder_sender
-from services.support.email.writing.compose_email import AttachedFile
 from services.support.installation.profile.store import update_profile
+from services.support.mail.sending import outbox, packed_emails
+from services.support.mail.sending.compress_email import compress_email, decompress_email
+from services.support.mail.sending.due_emails import select_due_emails
+from services.support.mail.sending.packed_emails import pack_emails, pack_next_email
+from services.support.mail.sending.placeholder_sender import replace_placeholder_sender
+from services.support.mail.writing.compose_email import AttachedFile
 from services.support.notifications.invoice_emails import queue_invoice_email
 from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails

@@ -4,9 +4,9 @@ from email import message_from_bytes, policy
 
 from msgspec.structs import replace
 
-from services.support.email.sending.outbox import get_email, queue_email
-from services.support.email.sending.placeholder_sender import replace_placeholder_sender
-from services.support.email.writing.compose_email import AttachedFile
+from services.support.mail.sending.outbox import get_email, queue_email
+from services.support.mail.sending.placeholder_sender import replace_placeholder_sender
+from services.support.mail.writing.compose_email import AttachedFile
 from services.support.tables import outgoing_emails
 from shared.database import write_transaction
 from tests.services.support.kit.outgoing_emails import EMAIL

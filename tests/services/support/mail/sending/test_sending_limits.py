@@ -10,12 +10,12 @@ from msgspec.structs import replace
 from sqlalchemy import Engine
 
 from garant.time import DAY, HOUR, MINUTE, Instant
-from services.support.email.sending.due_emails import record_result, select_due_emails
-from services.support.email.sending.outbox import queue_email
-from services.support.email.sending.sending_limits import TO_SUBSCRIBERS, compute_budget, count_over_budget
-from services.support.email.sending.smtp_client import Accepted
 from services.support.gauges import update_gauges
-from services.support.mail_servers.options import NO_LIMITS, SendingLimits
+from services.support.mail.sending.due_emails import record_result, select_due_emails
+from services.support.mail.sending.outbox import queue_email
+from services.support.mail.sending.sending_limits import TO_SUBSCRIBERS, compute_budget, count_over_budget
+from services.support.mail.sending.smtp_client import Accepted
+from services.support.mail.servers.options import NO_LIMITS, SendingLimits
 from services.support.metrics import REGISTRY
 from services.support.settings import SupportSettings
 from shared.database import write_transaction

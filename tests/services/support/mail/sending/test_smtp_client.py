@@ -11,10 +11,10 @@ from typing import Any
 
 import pytest
 
-from services.support.email.sending.smtp_client import Accepted, Deferred, Refused, SmtpConnection, SmtpResult
-from services.support.email.spool import spool
-from services.support.email.writing.compose_email import compose_email
-from services.support.mail_servers.options import SmtpRelay
+from services.support.mail.sending.smtp_client import Accepted, Deferred, Refused, SmtpConnection, SmtpResult
+from services.support.mail.servers.options import SmtpRelay
+from services.support.mail.spool import spool
+from services.support.mail.writing.compose_email import compose_email
 from tests.kit.mail.relay import Relay
 from tests.kit.waiting import WITHIN_S, until
 from tests.services.support.kit.basics import ANNA, OUR_ADDRESS

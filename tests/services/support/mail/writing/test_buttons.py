@@ -6,9 +6,9 @@ import pytest
 
 from garant.choices import LANGUAGES
 from garant.client.support.profile import Brand
-from services.support.email.writing.brand_email import brand_email
-from services.support.email.writing.compose_email import Email
-from services.support.email.writing.render_email import render_email
+from services.support.mail.writing.brand_email import brand_email
+from services.support.mail.writing.compose_email import Email
+from services.support.mail.writing.render_email import render_email
 from services.support.notifications.status_page import write_status_email
 from services.support.settings import SupportSettings
 from shared.requests.support.status_notifications import StatusNotification

@@ -13,8 +13,8 @@ from hypothesis import strategies as st
 from msgspec.structs import replace
 
 from garant.email_address import InvalidAddress
-from services.support.email.reading.parse_email import parse_email
-from services.support.email.writing.compose_email import (
+from services.support.mail.reading.parse_email import parse_email
+from services.support.mail.writing.compose_email import (
     AttachedFile,
     HeaderInjection,
     compose_email,

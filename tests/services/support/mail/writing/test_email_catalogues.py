@@ -9,20 +9,20 @@ import pytest
 from jinja2 import UndefinedError
 
 from garant.choices import LANGUAGES, Language
-from services.support.email.writing.render_email import render_email
+from services.support.mail.writing.render_email import render_email
 from shared.locales.locale import read_translations
 from shared.requests.support.customer_emails import DocumentKind
 
 TEMPLATES = "\n".join(
     file.read_text()
-    for file in files("services.support.email").joinpath("templates").iterdir()
+    for file in files("services.support.mail").joinpath("templates").iterdir()
     if file.name.endswith(".txt")
 )
 
 
 def read_texts(language: Language) -> dict[str, str]:
     texts = {}
-    for key, entry in read_translations("services.support", "email/templates", language).items():
+    for key, entry in read_translations("services.support", "mail/templates", language).items():
         texts |= {key: entry} if isinstance(entry, str) else {f"{key}.{name}": entry[name] for name in entry}
     return texts
 

@@ -15,8 +15,8 @@ from garant import events
 from garant.choices import LANGUAGES, Language
 from garant.terms import BUILT_IN
 from garant.time import parse_instant
-from services.support.email.writing import translations
-from services.support.email.writing.render_email import RenderedEmail, render_email, render_reply
+from services.support.mail.writing import translations
+from services.support.mail.writing.render_email import RenderedEmail, render_email, render_reply
 from services.support.notifications.template_values import deadline_values, quota_values, terms_values
 from shared.locales.durations import format_minutes_nowrap
 from tests.services.support.kit.outgoing_emails import COMMON, JOURNAL, OTHER_TERMS, render_terms

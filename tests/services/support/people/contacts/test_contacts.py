@@ -8,7 +8,7 @@ from sqlalchemy import Engine
 
 from garant.client.support.contacts import Contact
 from garant.errors import Conflict, NotFound
-from services.support.contacts.contacts import (
+from services.support.people.contacts.contacts import (
     find_by_address,
     get_contact,
     list_contacts,

@@ -11,15 +11,15 @@ from sqlalchemy import Engine, insert, update
 
 from garant.errors import InvalidRequest
 from garant.time import DAY, HOUR
-from services.support.contacts.domains import normalize_domain
-from services.support.email.reading.own_addresses import is_public_domain
-from services.support.email.reading.parse_email import parse_email
-from services.support.email.reading.threads import automated_thread_digest
-from services.support.inbox.store import HandledEmail
+from services.support.mail.reading.own_addresses import is_public_domain
+from services.support.mail.reading.parse_email import parse_email
+from services.support.mail.reading.threads import automated_thread_digest
+from services.support.people.contacts.domains import normalize_domain
 from services.support.settings import SupportSettings
 from services.support.tables import activity, customer_domains, messages, staff, subscriptions, tickets
 from services.support.tickets.acknowledgements import acknowledge_ticket
 from services.support.tickets.customer_thread import list_shared_emails
+from services.support.tickets.inbox.store import HandledEmail
 from services.support.tickets.ticket_events import get_ticket
 from shared.database import write_transaction
 from tests.services.support.kit.basics import (

@@ -7,10 +7,10 @@ from email import message_from_bytes, policy
 import pytest
 
 from garant.events import TicketClosed, TicketWithdrawn
-from services.support.email.reading.parse_email import parse_email
+from services.support.mail.reading.parse_email import parse_email
 from services.support.tables import messages, outgoing_emails, tickets
-from services.support.tickets.people.erase_contact import erase_contact
-from services.support.tickets.people.quoted_person import REMOVED
+from services.support.tickets.erasure.erase_contact import erase_contact
+from services.support.tickets.erasure.quoted_person import REMOVED
 from shared.database import write_transaction
 from tests.services.support.kit.basics import ANNA, email, open_ticket, set_deadline
 from tests.services.support.kit.erasure import (

@@ -5,10 +5,10 @@ from email import message_from_bytes, policy
 
 import pytest
 
-from services.support.email.reading.mime_parts import parse_headers
-from services.support.email.reading.parse_email import parse_email
-from services.support.email.reading.received_emails import read_raw_message
-from services.support.tickets.people.quoted_person import REMOVED
+from services.support.mail.reading.mime_parts import parse_headers
+from services.support.mail.reading.parse_email import parse_email
+from services.support.mail.reading.received_emails import read_raw_message
+from services.support.tickets.erasure.quoted_person import REMOVED
 from shared.database import read_transaction
 from shared.database.blobs import LARGE_BYTES
 from tests.services.support.kit.basics import ANNA, OUR_ADDRESS, email

@@ -2,7 +2,7 @@
 
 import pytest
 
-from services.support.tickets.people.quoted_person import REMOVED, QuotedPerson, find_name
+from services.support.tickets.erasure.quoted_person import REMOVED, QuotedPerson, find_name
 from tests.shared.kit.quoted_emails import BANNER, join, mark, wrap
 
 ADDRESS = "anna@client.example"

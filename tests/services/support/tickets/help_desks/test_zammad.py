@@ -15,9 +15,9 @@ from pydantic import SecretStr
 from sqlalchemy import Engine, select
 
 from garant.time import DAY, MINUTE
-from services.support.help_desks.zammad.diagnosis import diagnose
 from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails, tickets
+from services.support.tickets.help_desks.zammad.diagnosis import diagnose
 from shared.database import read_transaction
 from tests.services.support.kit.basics import SetClock, add_subscription, set_deadline
 from tests.services.support.kit.restoring import dump_tables, restore

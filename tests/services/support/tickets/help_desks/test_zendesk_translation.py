@@ -5,9 +5,14 @@ from msgspec import convert
 
 from garant.errors import OperatorError
 from garant.time import format_instant, parse_instant
-from services.support.help_desks.zendesk.payload import Audit, ConversationEvent, ZendeskTicket, ZendeskUser
-from services.support.help_desks.zendesk.translation import translate_ticket
 from services.support.settings import SupportSettings
+from services.support.tickets.help_desks.zendesk.payload import (
+    Audit,
+    ConversationEvent,
+    ZendeskTicket,
+    ZendeskUser,
+)
+from services.support.tickets.help_desks.zendesk.translation import translate_ticket
 from tests.services.support.kit.zendesk_tickets import (
     AGENT,
     AI_AGENT,

@@ -13,14 +13,14 @@ from pydantic import SecretStr
 from sqlalchemy import delete, select
 
 from garant.time import DAY, format_instant
-from services.support.email.imap.imap_folder import ImapFolder
-from services.support.email.imap.mailbox import FetchedEmail
-from services.support.inbox.backlog.choose_emails import choose_emails, mailbox_name
-from services.support.inbox.diagnose_mail import diagnose
-from services.support.inbox.ingest_email import ingest_email
+from services.support.mail.imap.imap_folder import ImapFolder
+from services.support.mail.imap.mailbox import FetchedEmail
 from services.support.migrations.versions import v20261227_mailbox_backlog
 from services.support.notifications.pending_notifications import ensure_notifications_start
 from services.support.tables import mailbox_backlog, mailbox_connections, refresh_tokens
+from services.support.tickets.inbox.backlog.choose_emails import choose_emails, mailbox_name
+from services.support.tickets.inbox.diagnose_mail import diagnose
+from services.support.tickets.inbox.ingest_email import ingest_email
 from shared.database import wall_clock, write_transaction
 from tests.kit.mail.imap_proxy import imap_proxy
 from tests.kit.waiting import until
@@ -140,7 +140,7 @@ def test_a_first_pass_that_is_cut_short_keeps_its_decisions(vendor, monkeypatch)
     vendor.fill()
     vendor.receive("waits too")
     with monkeypatch.context() as patch:
-        patch.setattr("services.support.inbox.backlog.choose_emails.insert_missing", lambda *_: 1 / 0)
+        patch.setattr("services.support.tickets.inbox.backlog.choose_emails.insert_missing", lambda *_: 1 / 0)
         with pytest.raises(ZeroDivisionError):
             vendor.poll()
     assert vendor.poll(at_most=1) == ["waits"]

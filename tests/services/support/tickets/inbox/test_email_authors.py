@@ -7,11 +7,11 @@ import pytest
 from garant.client.support.contacts import Contact
 from garant.events import FirstResponseSent, TicketClosed, TicketOpened, TicketReopened
 from garant.time import DAY
-from services.support.contacts.contacts import put_contact, remove_contact
-from services.support.contacts.portal_access import find_due_contact
+from services.support.people.contacts.contacts import put_contact, remove_contact
+from services.support.people.contacts.portal_access import find_due_contact
 from services.support.tables import messages, outgoing_emails, tickets
 from services.support.tickets.customer_thread import list_shared_emails
-from services.support.tickets.people.erase_contact import erase_contact
+from services.support.tickets.erasure.erase_contact import erase_contact
 from services.support.tickets.replies import answer_ticket
 from shared.database import write_transaction
 from tests.services.support.kit.basics import ANNA, OUR_ADDRESS, STAFF, Inbox, email, support_settings

@@ -9,17 +9,17 @@ from sqlalchemy import update
 
 from garant.client.support.contacts import Recipient
 from garant.time import HOUR, MINUTE
-from services.support.email.reading.parse_email import parse_email
-from services.support.email.sending.due_emails import record_result, select_due_emails
-from services.support.email.sending.outbox import get_email, give_up_email, queue_email, resend_email
-from services.support.email.sending.smtp_client import Accepted, Refused
-from services.support.email.writing.render_email import RenderedEmail
-from services.support.email.writing.write_email import write_email
-from services.support.inbox import diagnose_mail
-from services.support.inbox.forwarded_bounces import is_believed
+from services.support.mail.reading.parse_email import parse_email
+from services.support.mail.sending.due_emails import record_result, select_due_emails
+from services.support.mail.sending.outbox import get_email, give_up_email, queue_email, resend_email
+from services.support.mail.sending.smtp_client import Accepted, Refused
+from services.support.mail.writing.render_email import RenderedEmail
+from services.support.mail.writing.write_email import write_email
 from services.support.notifications.paused_addresses import find_paused, resume_address
 from services.support.tables import messages, outgoing_emails
-from services.support.tickets.people.erase_contact import erase_sender
+from services.support.tickets.erasure.erase_contact import erase_sender
+from services.support.tickets.inbox import diagnose_mail
+from services.support.tickets.inbox.forwarded_bounces import is_believed
 from services.support.tickets.replies import answer_ticket
 from shared.database import write_transaction
 from tests.services.support.kit.basics import (

@@ -14,14 +14,14 @@ import pytest
 from garant.client.support.contacts import Contact
 from garant.events import FirstResponseSent, TicketClosed, TicketOpened, TicketReopened, TicketWithdrawn
 from garant.time import DAY, HOUR
-from services.support.contacts.contacts import put_contact
-from services.support.email.imap.mailbox import FetchedEmail
-from services.support.email.reading.attachments import download_attachment
-from services.support.email.sending.outbox import get_email
-from services.support.inbox import ingest_email as ingestion
-from services.support.inbox.email_commands import discard_email
-from services.support.inbox.ingest_email import ingest_email
+from services.support.mail.imap.mailbox import FetchedEmail
+from services.support.mail.reading.attachments import download_attachment
+from services.support.mail.sending.outbox import get_email
+from services.support.people.contacts.contacts import put_contact
 from services.support.tables import messages, outgoing_emails, raw_messages, ticket_message_ids, tickets
+from services.support.tickets.inbox import ingest_email as ingestion
+from services.support.tickets.inbox.email_commands import discard_email
+from services.support.tickets.inbox.ingest_email import ingest_email
 from services.support.tickets.requester import Requester, choose_subscription
 from services.support.tickets.ticket_events import NewTicket, open_ticket, record_event
 from shared.database import write_transaction

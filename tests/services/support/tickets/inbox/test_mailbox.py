@@ -13,9 +13,9 @@ import pytest
 from sqlalchemy import Engine
 
 from cli.local.ports import free_port
-from services.support.email.imap.mailbox import MailboxState
-from services.support.inbox.watch_mailbox import mailbox_problems
+from services.support.mail.imap.mailbox import MailboxState
 from services.support.settings import SupportSettings
+from services.support.tickets.inbox.watch_mailbox import mailbox_problems
 from shared.database import wall_clock
 from tests.kit.databases import KINDS, SetClock
 from tests.kit.fixture_types import StartMail

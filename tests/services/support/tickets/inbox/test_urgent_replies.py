@@ -5,8 +5,8 @@ import pytest
 from garant.client.support.contacts import Contact
 from garant.events import SeverityChanged, TicketOpened
 from garant.time import HOUR, MINUTE
-from services.support.contacts.contacts import put_contact
-from services.support.email.reading.severity import parse_new_severity
+from services.support.mail.reading.severity import parse_new_severity
+from services.support.people.contacts.contacts import put_contact
 from services.support.tables import tickets
 from shared.database import write_transaction
 from tests.services.support.kit.basics import (

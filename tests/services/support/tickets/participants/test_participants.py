@@ -7,10 +7,10 @@ from typing import Any
 import pytest
 from sqlalchemy import insert, update
 
-from services.support.email.sending.outbox import queue_email
-from services.support.email.writing.compose_email import Email
+from services.support.mail.sending.outbox import queue_email
+from services.support.mail.writing.compose_email import Email
 from services.support.tables import messages, notifications, outgoing_emails, tickets
-from services.support.tickets.people.participants import MOST_COPIES
+from services.support.tickets.participants.participants import MOST_COPIES
 from shared.database import write_transaction
 from tests.services.support.kit.basics import (
     ANNA,

@@ -2,7 +2,7 @@
 
 import pytest
 
-from services.support.email.reading.parse_email import parse_email
+from services.support.mail.reading.parse_email import parse_email
 from services.support.tables import outgoing_emails
 from tests.services.support.kit.basics import ANNA, OUR_ADDRESS, STAFF, set_deadline
 from tests.services.support.kit.participants import (

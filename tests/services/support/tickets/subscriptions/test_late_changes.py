@@ -10,8 +10,8 @@ from garant import events
 from garant.events.terms import terms_event
 from garant.terms import BUILT_IN, Plan
 from garant.time import HOUR, MINUTE, format_instant
-from services.support.subscriptions.remaining_quota import has_quota_on
 from services.support.tables import outgoing_emails
+from services.support.tickets.subscriptions.remaining_quota import has_quota_on
 from shared.database import write_transaction
 from shared.topics import TOPIC_OF
 from tests.kit.stored_terms import store_terms

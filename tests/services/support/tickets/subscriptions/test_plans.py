@@ -19,11 +19,11 @@ from garant.events.terms import terms_event
 from garant.terms import BUILT_IN, Allowances, ElapsedAllowances, FirstResponseTerms, OutOfHours, Plan
 from garant.time import DAY, HOUR, MINUTE
 from services.support.app import serve
-from services.support.contacts.contacts import put_contact
-from services.support.subscriptions.plans import read_plan
-from services.support.subscriptions.remaining_quota import list_remaining_quotas
+from services.support.people.contacts.contacts import put_contact
 from services.support.tables import SUPPORT_DATABASE, outgoing_emails
 from services.support.tickets.acknowledgements import render_acknowledgement
+from services.support.tickets.subscriptions.plans import read_plan
+from services.support.tickets.subscriptions.remaining_quota import list_remaining_quotas
 from services.support.tickets.ticket_events import get_ticket
 from services.support.tickets.ticket_queries import read_ticket
 from services.support.tickets.without_support import find_tickets_without_support, mark_without_support

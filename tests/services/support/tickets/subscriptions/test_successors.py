@@ -16,9 +16,9 @@ from garant.events.codec import encode
 from garant.terms import BUILT_IN, Plan
 from services.support.app import serve
 from services.support.consumer import fill_targets
-from services.support.subscriptions.store import apply_subscription_events
-from services.support.subscriptions.successors import find_current_subscription
 from services.support.tables import SUPPORT_DATABASE, positions, subscriptions, target_changes
+from services.support.tickets.subscriptions.store import apply_subscription_events
+from services.support.tickets.subscriptions.successors import find_current_subscription
 from shared.database import migrate, open_engine, write_transaction
 from shared.database.consumer_offsets import advance_offsets, partition_name
 from shared.kafka import earlier_events

@@ -47,8 +47,8 @@ from services.status.page.subscribers.webhooks.store import (
     remove_webhook,
 )
 from services.status.tables import webhook_calls
-from services.support.email.sending.smtp_session import open_session
-from services.support.mail_servers.options import SmtpRelay
+from services.support.mail.sending.smtp_session import open_session
+from services.support.mail.servers.options import SmtpRelay
 from shared.database import read_transaction, write_transaction
 from tests.kit.broken_steps import break_for
 from tests.kit.databases import SetClock

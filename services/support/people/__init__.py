@@ -1,0 +1,1 @@
+"""Customers' contacts and the vendor's staff, and how both sign in."""

@@ -1,0 +1,1 @@
+"""Customers' contacts, their email domains, and their access to the portal."""

@@ -1,0 +1,1 @@
+"""Decides what becomes of an incoming email: a new ticket, a reply, or quarantine."""

@@ -1,0 +1,1 @@
+"""Who takes part in a ticket, and so gets its emails."""
