@@ -128,11 +128,9 @@ for _service, _what in {
     "support": "Turn emails into tickets, and email customers.",
     "status": "Write and serve the public status page.\n\nIt also notifies the page's subscribers.",
     "console": "Serve the staff console.",
+    "portal": "Serve the portal in which customers see their own figures.",
 }.items():
     _add_service(_service, _what)
-_add_service(
-    "portal", "Serve the portal in which customers see their own figures.", "services.console.portal"
-)
 _add_service("receiver", "Take the reports of agents and other monitors.", "services.probe.receiver")
 
 

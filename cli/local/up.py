@@ -286,7 +286,7 @@ def _follow_history(supervisor: Supervisor, kafka: KafkaSettings, home: Path, co
 def _word(key: str) -> str:
     """Looks up `key` among the texts of the console's progress page, in the terminal's language."""
     # Imported late, because the forked agent would otherwise inherit its libraries.
-    from services.console.pages.renderer import read_locale
+    from shared.pages.renderer import read_locale
 
     spoken = os.environ.get("LC_ALL") or os.environ.get("LANG", "")
     return read_locale(preferred_language(spoken[:2]) or "en", "preparing").text(key)

@@ -17,8 +17,8 @@ from garant.client.tokens import Token
 from garant.errors import OperatorError
 from services.billing import settings as billing
 from services.billing.tables import BILLING_DATABASE
-from services.console.portal.settings import PortalSettings
 from services.console.settings import ConsoleSettings
+from services.portal.settings import PortalSettings
 from services.sla.settings import SlaSettings
 from services.status import settings as status
 from services.status.page.content.config import load as load_page

@@ -27,23 +27,23 @@ from services.audit.replay.worker_processes import prepare_processes
 from services.console.access.browser_security import BrowserSecurity
 from services.console.access.errors import RoleMissing
 from services.console.access.sessions import Sessions
-from services.console.background.credit_explanations import CreditExplanations
-from services.console.background.evidence_files import EvidenceFiles
 from services.console.background.outage_imports import OutageImports
 from services.console.background.terms_comparisons import TermsComparisons
 from services.console.lookups.service_health import read_counters
-from services.console.pages.assets import Assets
-from services.console.pages.errors import ForeignForm, SignInNeeded
-from services.console.pages.forms import describe_refusal
-from services.console.pages.live_updates import LiveUpdates
-from services.console.pages.preparing import show_preparation
 from services.console.settings import SESSION_KEY, ConsoleSettings
 from services.console.staff import email_sign_in
+from services.console.staff.live_updates import LiveUpdates
 from services.console.staff.palette import search_screens
 from services.console.staff.request import LANGUAGE_COOKIE, Console, RequestContext, StaffRequest
 from services.console.staff.screen import find_screens
 from services.console.staff.sign_in import sign_in_routes
 from shared.clock import Clock, wall_clock
+from shared.pages.assets import Assets
+from shared.pages.credits.credit_explanations import CreditExplanations
+from shared.pages.credits.evidence_files import EvidenceFiles
+from shared.pages.errors import ForeignForm, SignInNeeded
+from shared.pages.forms import describe_refusal
+from shared.pages.preparing import show_preparation
 from shared.runtime.demonstration import read_step
 from shared.runtime.metrics import register_process_metrics
 from shared.security.tokens import service_token

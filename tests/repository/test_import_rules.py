@@ -563,7 +563,7 @@ RULES = {
         ),
         (),
         ("from services.console.screens.terms import SCREEN", "from shared.kafka import service_broker"),
-        within="services/console/portal/",
+        within="services/portal/",
     ),
 }
 

@@ -10,8 +10,8 @@ from starlette.responses import PlainTextResponse, Response
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from services.console.access.sessions import Sessions
-from services.console.pages.browser_security import add_security_headers, is_same_origin
 from services.console.settings import SIGN_IN_ADVICE, ConsoleSettings
+from shared.pages.browser_security import add_security_headers, is_same_origin
 from shared.security.proxies import is_from_this_machine
 
 _FOR_MACHINES = ("/live", "/ready", "/metrics")

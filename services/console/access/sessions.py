@@ -21,9 +21,9 @@ from msgspec import Struct, structs
 from garant.choices import Role
 from garant.decoding import decoded_in_threads
 from garant.time import HOUR, MINUTE, SECOND
-from services.console.pages.browser_security import cookie_arguments
 from services.console.people import Person
 from shared.clock import Clock
+from shared.pages.browser_security import cookie_arguments
 
 LONGEST_MS, UNUSED_MS = 12 * HOUR, HOUR
 _RENEW_AFTER_MS = MINUTE

@@ -9,7 +9,7 @@ from typing import Any
 from garant.client import RequestRefused, ServiceClient, add_query, read_refusal
 from garant.client.batch import GET_BATCH, BatchedResponse
 from garant.client.endpoint import Endpoint
-from services.console.pages.context import PageContext
+from shared.pages.context import PageContext
 
 _ROWS_MOST = 1_000
 

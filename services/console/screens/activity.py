@@ -7,10 +7,10 @@ from urllib.parse import quote, urlencode
 from fastapi.responses import Response
 
 from garant.client.activity import Activity
-from services.console.pages.forms import Form
 from services.console.staff.request import StaffRequest
 from services.console.staff.screen import Screen
 from shared.activity.listing import between_days, name_action, read_activity
+from shared.pages.forms import Form
 from shared.user_input.dates import read_date
 
 SCREEN = Screen("activity", position=8, shortcut="a", parent="reports")

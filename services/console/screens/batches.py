@@ -8,10 +8,10 @@ from fastapi.responses import Response
 
 from garant.choices import Role
 from garant.client.billing import batches
-from services.console.pages.forms import name_choices
-from services.console.pages.paging import cut_page
+from services.console.staff.paging import cut_page
 from services.console.staff.request import RequestContext, StaffRequest
 from services.console.staff.screen import Screen
+from shared.pages.forms import name_choices
 from shared.user_input.countries import country_names
 
 SCREEN = Screen("batches", position=7, shortcut="", parent="credits", needs="batches")

@@ -39,16 +39,16 @@ from garant.client.billing.transfers import LIST_TRANSFERS
 from garant.client.support.notifications import LIST_INVOICE_EMAILS
 from garant.money import format_amount, parse_amount
 from garant.time import parse_instant
-from services.console.pages.forms import name_choices
-from services.console.pages.paging import cut_page
-from services.console.pages.pdf_response import pass_on_pdf
 from services.console.screens.credits.screen import read_reason
 from services.console.screens.reports.report import guess_csv_format
 from services.console.staff.open_items import open_item_tasks
+from services.console.staff.paging import cut_page
+from services.console.staff.pdf_response import pass_on_pdf
 from services.console.staff.request import RequestContext, StaffRequest
 from services.console.staff.screen import Match, Screen
 from shared.calendar import local_date, month_of
 from shared.figures.report_csv import CSV_FORMATS
+from shared.pages.forms import name_choices
 from shared.web.refusals import ignore_refusal
 
 SCREEN = Screen("invoices", position=6, shortcut="i", parent="credits", needs="invoices")

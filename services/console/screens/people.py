@@ -12,10 +12,10 @@ from fastapi.responses import Response
 from garant.choices import Role
 from garant.client import RequestRefused
 from garant.client.support import staff
-from services.console.pages.browser_security import local_path
 from services.console.staff.email_sign_in import read_passkey_response, send_passkey_options
 from services.console.staff.request import StaffRequest
 from services.console.staff.screen import Screen
+from shared.pages.browser_security import local_path
 from shared.web.refusals import ignore_refusal
 
 SCREEN = Screen("people", position=11, shortcut="u", parent="settings")

@@ -10,7 +10,7 @@ from garant.choices import Role
 from garant.client.billing.statements import DISMISS_CORRECTIONS, LIST_OUTDATED_STATEMENTS, SEND_CORRECTIONS
 from garant.client.support.deliveries import SEARCH_DELIVERIES
 from garant.time import format_instant
-from services.console.pages.paging import cut_page
+from services.console.staff.paging import cut_page
 from services.console.staff.request import StaffRequest
 from services.console.staff.screen import Screen
 from shared.figures.month_wording import name_period

@@ -9,12 +9,12 @@ from urllib.parse import unquote, urlsplit
 
 from garant.client.conditions import ActiveCondition
 from garant.time import MINUTE, SECOND
-from services.console.pages.context import PageContext
 from services.console.staff.task import Task
 from shared.conditions.collect import SERVICES, collect_conditions, drop_pending
 from shared.conditions.declarations import group_findings, read_declarations
 from shared.conditions.watch import find_expiring_certificates
 from shared.conditions.wording import link_case, word_advice, word_case
+from shared.pages.context import PageContext
 
 _FRESH_MS, _USABLE_MS = 10 * SECOND, 2 * MINUTE
 _WAIT_S = 0.1

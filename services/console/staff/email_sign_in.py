@@ -21,10 +21,10 @@ from garant.client.support import staff
 from garant.client.support.backups import GET_BACKUPS
 from garant.time import DAY, HOUR
 from services.console.access.sessions import LONGEST_MS, Session
-from services.console.pages.browser_security import local_path
-from services.console.pages.renderer import read_locale
 from services.console.people import Person
 from services.console.staff.request import RequestContext
+from shared.pages.browser_security import local_path
+from shared.pages.renderer import read_locale
 from shared.security.link_secrets import LINK_SECRET
 from shared.web.refusals import ignore_refusal
 

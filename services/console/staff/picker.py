@@ -16,8 +16,8 @@ from garant.client import ServiceClient
 from garant.client.billing.subscriptions import LIST_SUBSCRIPTION_NAMES
 from garant.client.status.targets import LIST_TARGETS, TargetResponse
 from services.console.lookups.customers import Customers
-from services.console.pages.context import PageContext
-from services.console.pages.forms import is_id
+from shared.pages.context import PageContext
+from shared.pages.forms import is_id
 from shared.targets.names import TargetNames
 from shared.user_input.words import fold_text, spellings
 

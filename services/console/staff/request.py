@@ -31,16 +31,16 @@ from services.console.lookups.customers import Customers
 from services.console.lookups.features import KnownFeatures
 from services.console.lookups.target_lists import TargetLists
 from services.console.lookups.zone import ConsoleZone
-from services.console.pages.context import PageContext, choose_language
-from services.console.pages.errors import ForeignForm, SignInNeeded
-from services.console.pages.hidden_rows_question import HiddenRowsQuestion
-from services.console.pages.renderer import read_locale
 from services.console.people import Person
 from services.console.settings import ConsoleSettings
 from services.console.staff.conditions import PageConditions
+from services.console.staff.hidden_rows_question import HiddenRowsQuestion
 from services.console.staff.menu import MenuEntry, read_menu
 from services.console.staff.picker import CustomerNames, Picker, SubscriptionNames, TargetOptions
 from shared.clock import Clock
+from shared.pages.context import PageContext, choose_language
+from shared.pages.errors import ForeignForm, SignInNeeded
+from shared.pages.renderer import read_locale
 from shared.profile.reader import KnownProfile
 from shared.security.link_secrets import hide_link_secrets
 from shared.user_input.text_files import CodePage, find_code_page

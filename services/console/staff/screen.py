@@ -16,9 +16,9 @@ from msgspec import Struct
 
 from garant.choices import Role
 from services.console.access.errors import RoleMissing
-from services.console.pages.errors import SignInNeeded
 from services.console.staff.menu import read_menu
 from services.console.staff.request import RequestContext
+from shared.pages.errors import SignInNeeded
 from shared.profile.features import Feature
 
 

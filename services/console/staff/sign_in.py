@@ -17,9 +17,9 @@ from garant.client.support.staff import END_STAFF_SESSION, PUT_STAFF_MEMBER
 from garant.client.tokens import TokenMissing
 from garant.time import DAY, MINUTE
 from services.console.access.sign_in_errors import GroupsMissing, NoRole, SignInFailed
-from services.console.pages.browser_security import local_path
 from services.console.people import Person
 from services.console.staff.request import LANGUAGE_COOKIE, Console, RequestContext, StaffRequest
+from shared.pages.browser_security import local_path
 
 if TYPE_CHECKING:
     from services.console.access.openid_connect import IdentityProvider

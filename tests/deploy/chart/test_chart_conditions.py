@@ -12,9 +12,9 @@ from cli.platform.check_settings import Secrets
 from garant.client import BILLING, SLA
 from garant.errors import OperatorError
 from services.console import app as console
-from services.console.portal import app as portal
-from services.console.portal.settings import PortalSettings
 from services.console.settings import ConsoleSettings
+from services.portal import app as portal
+from services.portal.settings import PortalSettings
 from services.status.settings import StatusSettings
 from shared.settings import KafkaSettings
 from tests.deploy.chart.rendering import Object, component, named, refusal, render

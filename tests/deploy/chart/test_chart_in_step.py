@@ -21,8 +21,8 @@ from uvicorn.middleware.proxy_headers import ProxyHeadersMiddleware
 from cli.local.demo.settings import DemoSettings
 from cli.local.trial import TrialSettings
 from services.billing.settings import BillingSettings
-from services.console.portal.settings import PortalSettings
 from services.console.settings import ConsoleSettings
+from services.portal.settings import PortalSettings
 from services.probe.configuration.agents_file import load as load_probes
 from services.sla.projections.rules_version import RULES_VERSION
 from services.sla.settings import SlaSettings

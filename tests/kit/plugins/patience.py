@@ -19,9 +19,9 @@ import pytest
 from tests.kit.waiting import WITHIN_S
 
 _LIMITS = {
-    "services.console.portal.pages.evidence": ["_WAIT_S"],
+    "services.portal.pages.evidence": ["_WAIT_S"],
     "services.console.screens.credits.credit": ["_EVIDENCE_WAIT_S"],
-    "services.console.screens.credits.explanation": ["_WAIT_S"],
+    "shared.pages.credits.explanation": ["_WAIT_S"],
     "services.console.screens.terms.draft": ["_WAIT_S"],
     "services.console.staff.conditions": ["_WAIT_S"],
     "services.audit.reports.report": ["_REFRESH_S"],

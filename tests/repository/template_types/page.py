@@ -6,11 +6,11 @@ from typing import Any, TypeVar
 
 from garant.choices import Language
 from garant.client.status.late_facts import LateFact
-from services.console.pages.forms import Form
 from services.console.people import Person
 from services.console.staff.request import RequestContext
 from shared.figures.late_wording import WordedFact
 from shared.locales.locale import Locale
+from shared.pages.forms import Form
 
 _A = TypeVar("_A")
 _B = TypeVar("_B")

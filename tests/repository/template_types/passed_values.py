@@ -15,8 +15,8 @@ from typing import Any, Union, get_args, get_origin, is_typeddict
 import pytest
 
 from cli.main import run
-from services.console.pages import context as page_context
-from services.console.pages.renderer import PageRequest, render_page
+from shared.pages import context as page_context
+from shared.pages.renderer import PageRequest, render_page
 from tests.kit.plugins.patience import lengthen_timeouts
 from tests.repository.template_types.declarations import TEMPLATES, list_modules, read_declarations
 

@@ -9,8 +9,8 @@ import services.console
 from garant.client import BILLING, ServiceClient
 from garant.client.billing.stripe_sync import LIST_STRIPE_PRODUCTS
 from garant.client.billing.subscriptions import GET_REGION
-from services.console.pages.form_merge import FormFields, merge_fields
 from services.console.staff.request import RequestContext
+from shared.pages.form_merge import FormFields, merge_fields
 from tests.services.console.kit.console import open_form, submitted_fields
 from tests.services.console.kit.picker import console  # noqa: F401
 

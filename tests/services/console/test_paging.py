@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from services.console.pages.paging import cut_page
+from services.console.staff.paging import cut_page
 
 
 @pytest.mark.parametrize(

@@ -7,9 +7,9 @@ from starlette.testclient import TestClient
 
 from garant.choices import LANGUAGES
 from services.console import app as console
-from services.console.portal import app as portal
-from services.console.portal.settings import PortalSettings
 from services.console.settings import ConsoleSettings
+from services.portal import app as portal
+from services.portal.settings import PortalSettings
 from shared.runtime.demonstration import PROGRESS_FILE, STEPS
 from shared.settings import KafkaSettings
 

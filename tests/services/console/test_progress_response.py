@@ -9,7 +9,7 @@ from fastapi import FastAPI
 from fastapi.responses import HTMLResponse
 from starlette.middleware.gzip import GZipMiddleware
 
-from services.console.pages.progress_response import respond_with_progress
+from services.console.staff.progress_response import respond_with_progress
 from tests.cli.kit.commands import serve_api
 from tests.kit.waiting import WITHIN_S
 

@@ -19,12 +19,12 @@ from garant.terms import BUILT_IN, LateCredit
 from services.audit.figures.account_month import read_account_month
 from services.billing.statements.api import statement_routes
 from services.billing.statements.emails.store import remember_statement
-from services.console.pages.renderer import read_locale
-from services.console.portal.customer_request import CustomerContext
-from services.console.portal.pages.tickets import word_postponements
-from services.console.portal.vendor import Vendor
-from services.console.screens.credits.explanation import word_settlements
+from services.portal.customer_request import CustomerContext
+from services.portal.pages.tickets import word_postponements
+from services.portal.vendor import Vendor
 from shared.figures.late_wording import is_harmless
+from shared.pages.credits.explanation import word_settlements
+from shared.pages.renderer import read_locale
 from tests.kit.waiting import eventually
 from tests.services.audit.kit.replicas import replica_of
 from tests.services.billing.kit.basics import DEFAULT_RULES

@@ -11,7 +11,7 @@ from playwright.sync_api import expect
 
 from garant.choices import LANGUAGES
 from garant.client.status.own_incidents import GET_OWN_INCIDENT, LIST_OWN_INCIDENTS
-from services.console.portal.customer_request import STATUS
+from services.portal.customer_request import STATUS
 from services.status.page.content.model import (
     MaintenanceText,
     OutageChoice,

@@ -257,7 +257,7 @@ def test_invoices_of_another_system_are_said_to_come_separately(services, read):
 
 
 def test_long_lists_go_on_page_by_page(services, monkeypatch):
-    monkeypatch.setattr("services.console.portal.pages.lists.PAGE_LENGTH", 4)
+    monkeypatch.setattr("services.portal.pages.lists.PAGE_LENGTH", 4)
     portal = new_portal("A-1", clock=services.clock)
     first = portal.get("/invoices").text
     second = portal.get(re.search(r'href="(/invoices\?after=[^"]+)"', first)[1]).text

@@ -39,7 +39,7 @@ def test_a_service_starts_without_the_packages_that_it_may_never_need(service):
     [
         ("cli.local.up", {"dns", "jinja2"}),
         ("services.probe.app", {"requests"}),
-        ("services.console.portal.app", {"joserfc", "cryptography"}),
+        ("services.portal.app", {"joserfc", "cryptography"}),
     ],
 )
 def test_a_program_leaves_out_the_libraries_that_only_others_use(module, needless):

@@ -14,7 +14,7 @@ from garant.client.billing.subscriptions import LIST_SUBSCRIPTIONS
 from services.billing.api import build_api
 from services.console.lookups import batch as console_batch
 from services.console.lookups.batch import Batch
-from services.console.pages.context import PageContext
+from shared.pages.context import PageContext
 from tests.cli.kit.commands import TOKEN, serve_api
 from tests.kit.databases import SetClock
 from tests.services.billing.kit.basics import RULES, Billing, billing_database

@@ -21,12 +21,12 @@ from garant.client.billing.customers import Customer
 from garant.client.endpoint import Endpoint
 from garant.client.fields import Id
 from services.billing.imports.billing_details import list_reasons
-from services.console.pages.forms import Form
-from services.console.pages.renderer import read_locale
 from services.console.screens.customers.import_report import explain_finding
 from shared.imports.customers.findings import finding
 from shared.locales.locale import Locale, read_translations
 from shared.locales.mistakes import summarize_mistake, word_in_english, word_mistake
+from shared.pages.forms import Form
+from shared.pages.renderer import read_locale
 from tests.garant.kit.apis import build_api
 from tests.kit.databases import migrated_database
 from tests.kit.source_files import read_source, sources

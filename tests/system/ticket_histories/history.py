@@ -11,7 +11,7 @@ from garant.client import SUPPORT, RequestRefused
 from garant.client.support.portal import GET_OWN_TICKET
 from garant.client.support.tickets import GET_TICKET, LIST_TICKETS
 from garant.time import DAY, HOUR, MINUTE, SECOND, format_instant
-from services.console.portal import customer_request
+from services.portal import customer_request
 from services.sla.projections.measures.support_hours import support_hours
 from shared.calendar import local_date
 from tests.services.console.kit.console import form_token

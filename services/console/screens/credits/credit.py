@@ -26,19 +26,19 @@ from garant.client.status.account_month import GET_ACCOUNT_MONTH, AccountMonth
 from garant.client.status.locations import LIST_UNCONFIRMED_OUTAGES
 from garant.money import format_amount, parse_amount
 from garant.time import parse_instant
-from services.console.background.evidence_files import EvidenceFiles, evidence_download
 from services.console.screens.credits.claim import read_claim, send_claim
 from services.console.screens.credits.customer_page import link_address
-from services.console.screens.credits.explanation import (
+from services.console.screens.credits.gaps import describe_gaps
+from services.console.screens.credits.screen import SCREEN, read_reason, release_credit
+from services.console.staff.request import RequestContext, StaffRequest
+from shared.calendar import day_start, local_date
+from shared.pages.credits.evidence_files import EvidenceFiles, evidence_download
+from shared.pages.credits.explanation import (
     add_explanation,
     address_of,
     name_entry,
     read_last_revision,
 )
-from services.console.screens.credits.gaps import describe_gaps
-from services.console.screens.credits.screen import SCREEN, read_reason, release_credit
-from services.console.staff.request import RequestContext, StaffRequest
-from shared.calendar import day_start, local_date
 from shared.terms.credit_periods import limit_document_dates, period_dates
 from shared.user_input.dates import read_date
 from shared.web.refusals import ignore_refusal

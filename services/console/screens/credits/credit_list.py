@@ -18,12 +18,12 @@ from garant.client.billing.credits import (
 from garant.money import format_amount, parse_amount
 from services.audit.explanations.quick_explanation import MODULES
 from services.audit.replay.worker_processes import prepare_processes
-from services.console.pages.paging import cut_page
 from services.console.screens.credits.claim import read_claim, send_claim
-from services.console.screens.credits.explanation import address_of
 from services.console.screens.credits.screen import SCREEN, read_reason
+from services.console.staff.paging import cut_page
 from services.console.staff.request import RequestContext, StaffRequest
 from services.console.staff.screen import Match
+from shared.pages.credits.explanation import address_of
 from shared.terms.credit_periods import period_dates
 
 _SHOWN_MOST = 50

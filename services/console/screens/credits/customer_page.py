@@ -14,9 +14,9 @@ from starlette.exceptions import HTTPException
 
 from garant.client import BILLING, RequestRefused
 from garant.client.billing.credits import GET_CREDIT, GET_CREDIT_LINK, CreditRecordResponse
-from services.console.screens.credits.explanation import add_explanation
 from services.console.screens.credits.screen import SCREEN
 from services.console.staff.request import Console, RequestContext
+from shared.pages.credits.explanation import add_explanation
 
 _TIMEOUT_S = 10.0
 

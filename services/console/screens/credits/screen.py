@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from garant.client.billing.credits import RELEASE_CREDIT
-from services.console.pages.forms import Form
 from services.console.staff.request import RequestContext
 from services.console.staff.screen import Screen
+from shared.pages.forms import Form
 from shared.terms.credit_periods import split_credit_id
 
 SCREEN = Screen("credits", position=5, shortcut="r")

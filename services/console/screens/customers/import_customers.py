@@ -21,7 +21,6 @@ from garant.client import RequestRefused, ServiceAway
 from garant.client.billing.imports import PUT_COLUMN_MAPPING
 from garant.client.billing.seller import GET_CURRENCIES
 from garant.errors import OperatorError
-from services.console.pages.progress_response import Progress, respond_with_progress
 from services.console.screens.customers.import_conflicts import describe_conflicts
 from services.console.screens.customers.import_options import (
     ask_about_names,
@@ -39,6 +38,7 @@ from services.console.screens.customers.import_report import (
 )
 from services.console.screens.customers.screen import SCREEN
 from services.console.screens.customers.target_picker import TargetPicker
+from services.console.staff.progress_response import Progress, respond_with_progress
 from services.console.staff.request import RequestContext, StaffRequest
 from shared.imports.customers.columns import COLUMNS, DATE_COLUMNS, FIELDS, PLAN_COLUMN
 from shared.imports.customers.mapping import ColumnsUnclear, SheetColumns

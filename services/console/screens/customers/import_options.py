@@ -9,7 +9,6 @@ from msgspec import DecodeError, json
 
 from garant.choices import TERM_MONTHS
 from garant.events import MAX_TARGETS
-from services.console.pages.forms import name_choices
 from services.console.screens.customers.subscriptions import name_deployments
 from services.console.screens.customers.target_picker import TargetPicker
 from services.console.staff.request import RequestContext
@@ -18,6 +17,7 @@ from shared.imports.customers.mapping import SheetColumns, resembles_subscriptio
 from shared.imports.customers.report import Report
 from shared.imports.customers.run_import import ImportChoices
 from shared.imports.customers.sheet import Sheet, SheetOptions
+from shared.pages.forms import name_choices
 from shared.terms.plan_names import fetch_plans
 from shared.user_input.dates import DateOrder
 from shared.user_input.numbers import read_currency

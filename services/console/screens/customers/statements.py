@@ -5,8 +5,8 @@ from __future__ import annotations
 from fastapi.responses import Response
 
 from garant.client import quote_path
-from services.console.pages.pdf_response import pass_on_pdf
 from services.console.screens.customers.screen import SCREEN
+from services.console.staff.pdf_response import pass_on_pdf
 from services.console.staff.request import StaffRequest
 
 _TIMEOUT_S = 30.0

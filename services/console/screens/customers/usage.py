@@ -12,14 +12,14 @@ from fastapi.responses import Response
 from garant.choices import Role
 from garant.client.billing.subscriptions import GET_SUBSCRIPTION, LIST_SUBSCRIPTIONS
 from garant.client.billing.usage import ENTER_USAGE, LIST_MISSING_USAGE, USAGE_PROBLEMS
-from services.console.pages.column_questions import ColumnQuestions
-from services.console.pages.forms import describe_unreadable
 from services.console.screens.customers.screen import SCREEN, address_of
 from services.console.screens.customers.subscriptions import read_price
+from services.console.staff.column_questions import ColumnQuestions
 from services.console.staff.request import StaffRequest
 from shared.figures.month_wording import name_period
 from shared.imports.customers.usage_sheet import preview_usage, send_usage
 from shared.locales.locale import Locale
+from shared.pages.forms import describe_unreadable
 from shared.user_input.dates import read_month
 from shared.user_input.errors import AmbiguousValue, TableUnreadable, UnreadableValue
 from shared.user_input.sheets.amounts import Separator

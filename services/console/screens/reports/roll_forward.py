@@ -9,13 +9,13 @@ from urllib.parse import urlencode
 from fastapi.responses import Response
 
 from garant.client.billing.roll_forward import ALL_FIGURES, GET_ROLL_FORWARD, SETTLED_WITHIN
-from services.console.pages.forms import Form
 from services.console.screens.reports.periods import first_day, list_usual_periods
 from services.console.screens.reports.report import SCREEN, guess_csv_format
 from services.console.staff.request import StaffRequest
 from shared.calendar import add_months, month_of, next_month
 from shared.figures.report_csv import CSV_FORMATS
 from shared.figures.roll_forward_csv import write_roll_forward_csv
+from shared.pages.forms import Form
 from shared.user_input.dates import read_date
 
 _MAX_ROWS = 100

@@ -13,9 +13,9 @@ from garant.client.status.audience import GET_AUDIENCE, Audience
 from garant.client.status.incidents import IncidentResponse
 from garant.client.status.maintenance import MaintenanceResponse
 from garant.time import format_instant
-from services.console.pages.forms import Form
 from services.console.screens.status_page.screen import SCREEN, WRITERS, read_components, read_targets
 from services.console.staff.request import RequestContext, StaffRequest
+from shared.pages.forms import Form
 
 
 class Reach(Struct, frozen=True):

@@ -20,7 +20,6 @@ from garant.client.status.incidents import (
     IncidentResponse,
 )
 from garant.client.status.page import GET_PAGE
-from services.console.pages.renderer import read_locale
 from services.console.screens.status_page.audience import read_audience, read_notify
 from services.console.screens.status_page.incidents import show
 from services.console.screens.status_page.screen import (
@@ -34,6 +33,7 @@ from services.console.screens.status_page.screen import (
     read_texts,
 )
 from services.console.staff.request import RequestContext, StaffRequest
+from shared.pages.renderer import read_locale
 from shared.web.markdown import UnrenderableText, render_whole
 
 

@@ -23,7 +23,6 @@ from garant.client.status.maintenance import (
 )
 from garant.client.status.page import GET_PAGE
 from garant.time import DAY, HOUR, format_instant, parse_instant
-from services.console.pages.forms import local_moment
 from services.console.screens.status_page.audience import read_audience, read_notify
 from services.console.screens.status_page.screen import (
     SCREEN,
@@ -39,6 +38,7 @@ from services.console.screens.status_page.screen import (
 )
 from services.console.staff.request import RequestContext, StaffRequest
 from shared.calendar import day_start, local_date
+from shared.pages.forms import local_moment
 from shared.web.refusals import ignore_refusal
 
 _OVER = (Phase.DONE, Phase.CANCELLED)

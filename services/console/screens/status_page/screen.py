@@ -10,9 +10,9 @@ from fastapi import Query
 from garant.choices import LANGUAGES, Language, Role
 from garant.client import quote_path
 from garant.client.status.page import ComponentResponse, PageResponse
-from services.console.pages.forms import Form
 from services.console.staff.request import RequestContext
 from services.console.staff.screen import Screen
+from shared.pages.forms import Form
 
 SCREEN = Screen("status-page", position=1, shortcut="p")
 

@@ -25,9 +25,9 @@ from garant.client.billing.seller import (
     SellerResponse,
 )
 from garant.client.reading import read
-from services.console.pages.forms import describe_refusal
 from services.console.staff.request import RequestContext, StaffRequest
 from shared.locales.postal_address import has_states
+from shared.pages.forms import describe_refusal
 from shared.user_input.countries import country_names
 from shared.user_input.dates import read_date
 

@@ -12,8 +12,8 @@ from msgspec import Struct
 from garant.client.status.checks import CheckResponse
 from garant.client.status.targets import TargetResponse
 from garant.events import MAX_CHECKS
-from services.console.pages.forms import Form
 from services.console.screens.targets.check_options import format_options, read_check
+from shared.pages.forms import Form
 from shared.targets.address import check_of_address
 from shared.targets.check_options import COMMON_OPTIONS
 from shared.targets.checks import ParsedCheck, parse_check

@@ -11,8 +11,8 @@ from typing import Any
 
 from garant.client.status.checks import CheckResponse, OptionsResponse
 from garant.time import SECOND
-from services.console.pages.forms import Form
 from shared.locales.locale import Locale
+from shared.pages.forms import Form
 from shared.targets import check_options as rules
 from shared.targets.address import read_host
 

@@ -9,9 +9,9 @@ from garant.choices import Role
 from garant.client.status.locations import DISMISS_DISAGREEMENTS, LIST_DISAGREEMENTS, LIST_UNCONFIRMED_OUTAGES
 from garant.client.status.targets import CORRECT_DOWNTIME
 from garant.time import parse_instant
-from services.console.screens.credits.explanation import address_of as address_of_credit
 from services.console.screens.targets.screen import SCREEN, address_of
 from services.console.staff.request import StaffRequest
+from shared.pages.credits.explanation import address_of as address_of_credit
 from shared.web.refusals import ignore_refusal
 
 

@@ -12,7 +12,6 @@ from msgspec.structs import asdict
 from garant.choices import Role
 from garant.errors import OperatorError
 from services.console.background.outage_imports import OutageImports
-from services.console.pages.forms import describe_unreadable
 from services.console.screens.targets.screen import SCREEN
 from services.console.staff.request import RequestContext, StaffRequest
 from services.status.registry.outage_import.run import preview_import
@@ -22,6 +21,7 @@ from shared.imports.outages.table import Observations, read_outages
 from shared.imports.outages.targets import read_known_targets
 from shared.locales.durations import format_downtime_nowrap
 from shared.locales.locale import Locale
+from shared.pages.forms import describe_unreadable
 from shared.user_input.dates import DateOrder, read_moment
 from shared.user_input.errors import UnreadableValue
 from shared.user_input.sheets.hidden_rows import HiddenRowsUndecided

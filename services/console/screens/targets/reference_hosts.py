@@ -7,9 +7,9 @@ from fastapi.responses import Response
 from garant.choices import Role
 from garant.client import RequestRefused
 from garant.client.status.targets import GET_REFERENCE_HOSTS, SET_REFERENCE_HOSTS
-from services.console.pages.forms import Form
 from services.console.screens.targets.screen import SCREEN
 from services.console.staff.request import RequestContext, StaffRequest
+from shared.pages.forms import Form
 from shared.targets.reference_hosts import SUGGESTED_HOSTS, read_reference_host, split_hosts
 
 

@@ -26,7 +26,6 @@ from garant.events import Event, State
 from garant.time import format_instant, parse_instant
 from services.audit.previews.credit_preview import CreditPreview
 from services.console.lookups.budgets import BudgetWording, fetch_budgets
-from services.console.pages.forms import local_moment, name_choices
 from services.console.screens.status_page.screen import name_components
 from services.console.screens.targets.check_options import list_options
 from services.console.screens.targets.dependents import read_dependents
@@ -35,6 +34,7 @@ from services.console.screens.targets.screen import SCREEN, address_of, describe
 from services.console.staff.request import RequestContext, StaffRequest
 from services.status.registry.outage_import.run import digest_of, preview_correction
 from shared.imports.outages.spans import ObservedSpan
+from shared.pages.forms import local_moment, name_choices
 from shared.web.refusals import ignore_refusal
 
 _CORRECT_TO: tuple[State, ...] = ("up", "down", "unmeasured")

@@ -21,7 +21,6 @@ from garant.client.status.targets import (
     TargetDetailsResponse,
 )
 from garant.time import DAY, SECOND
-from services.console.pages.forms import Form
 from services.console.screens.targets.check_fields import (
     CHECKBOXES,
     PORT_FIELDS,
@@ -36,6 +35,7 @@ from services.console.screens.targets.reference_hosts import save_answer
 from services.console.screens.targets.screen import SCREEN, address_of, list_present
 from services.console.screens.targets.trial import Trial, read_trial
 from services.console.staff.request import RequestContext, StaffRequest
+from shared.pages.forms import Form
 from shared.targets.address import check_of_address, read_target_address
 from shared.targets.check_options import MAX_QUERY_LENGTH
 from shared.targets.checks import TARGET, parse_check

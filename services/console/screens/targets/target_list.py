@@ -7,7 +7,6 @@ from collections.abc import Iterator
 from fastapi.responses import Response
 
 from garant.client.status.targets import GET_PROBING, LIST_TARGETS
-from services.console.pages.paging import cut_page
 from services.console.screens.targets.dependents import read_dependents
 from services.console.screens.targets.outage_summary import MAX_DOWN, summarize_outage
 from services.console.screens.targets.screen import (
@@ -17,6 +16,7 @@ from services.console.screens.targets.screen import (
     grey_out_old,
     summarize_results,
 )
+from services.console.staff.paging import cut_page
 from services.console.staff.request import RequestContext, StaffRequest
 from services.console.staff.screen import Match
 

@@ -14,7 +14,7 @@ import msgspec
 from garant.terms import check_range
 from garant.text import clean_text
 from garant.time import HOUR
-from services.console.pages.forms import Form
+from shared.pages.forms import Form
 from shared.terms.fields.lookup import field_at
 from shared.user_input import terms_values as values
 from shared.user_input.durations import read_duration

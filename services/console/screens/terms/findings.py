@@ -13,12 +13,12 @@ import msgspec
 
 from garant.client import RequestRefused
 from garant.terms import Plan
-from services.console.pages.forms import Form
 from services.console.screens.terms.plan_switch import show_part
 from services.console.screens.terms.section_fields import SECTIONS, find_field
 from services.console.screens.terms.terms_fields import find_open_plan, name_open_plan, read_terms
 from services.console.screens.terms.wording import find_label, name_plans
 from shared.locales.locale import Locale
+from shared.pages.forms import Form
 from shared.terms.drafts.draft_json import DraftInvalid, Mistake, read_draft
 from shared.terms.drafts.findings import MONEY, Finding
 from shared.terms.fields.kinds import describe_allowance

@@ -8,8 +8,8 @@ from datetime import date
 import msgspec
 
 from garant.terms import Week
-from services.console.pages.forms import Form
 from services.console.screens.terms.section_fields import read_week
+from shared.pages.forms import Form
 from shared.user_input.errors import UnreadableValue
 from shared.user_input.holiday_lines import date_and_hours, find_order, format_holiday, read_holiday
 from shared.user_input.terms_values import read_day

@@ -28,11 +28,11 @@ from garant.client.status.terms import LIST_TERMS, TermsResponse
 from garant.events import TermsPublished
 from garant.terms import Plan
 from services.console.access.errors import RoleMissing
-from services.console.pages.forms import describe_refusal
 from services.console.screens.terms.screen import SCREEN
 from services.console.screens.terms.terms_fields import PLANS_MOST, write_fields
 from services.console.staff.request import RequestContext, StaffRequest
 from shared.calendar import add_months, month_of, period_containing
+from shared.pages.forms import describe_refusal
 from shared.terms.drafts.preview import plan_on, terms_in
 from shared.terms.plans import OWN_PLAN_PREFIX
 from shared.web.refusals import ignore_refusal

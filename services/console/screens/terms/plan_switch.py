@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from typing import Any
 
-from services.console.pages.forms import Form
 from services.console.screens.terms.field_values import NAME, read_field
 from services.console.screens.terms.terms_fields import (
     PLANS_MOST,
@@ -15,6 +14,7 @@ from services.console.screens.terms.terms_fields import (
     read_terms,
     write_fields,
 )
+from shared.pages.forms import Form
 from shared.terms.fields.descriptions import WORD_KEYS
 from shared.user_input.words import fold_text
 

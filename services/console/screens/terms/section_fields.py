@@ -6,7 +6,6 @@ from collections.abc import Iterable, Sequence
 from typing import Any
 
 from garant.terms import NEXT_BUSINESS_DAY, Allowances, Interval
-from services.console.pages.forms import Form
 from services.console.screens.terms.controls import CONTROLS, Control
 from services.console.screens.terms.field_values import (
     Kind,
@@ -17,6 +16,7 @@ from services.console.screens.terms.field_values import (
     whole,
     write_field,
 )
+from shared.pages.forms import Form
 from shared.terms.fields import kinds
 
 Section = dict[str, Any]

@@ -15,11 +15,11 @@ import msgspec
 
 from garant.client import RequestRefused
 from garant.terms import BUILT_IN, Plan, Terms
-from services.console.pages.forms import Form
 from services.console.screens.terms.field_values import NAME, read_field, write_field
 from services.console.screens.terms.followed_fields import FOLLOWABLE, Followed, find_followed, follow_base
 from services.console.screens.terms.section_fields import SECTIONS, read_section, write_section
 from services.console.screens.terms.word_fields import read_words, write_words
+from shared.pages.forms import Form
 from shared.terms.fields.descriptions import WORD_KEYS
 from shared.terms.fields.lookup import field_at
 

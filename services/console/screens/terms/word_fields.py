@@ -11,8 +11,8 @@ from typing import Any
 
 from garant.client.support.profile import Brand, Profile
 from garant.terms import ALL_WORDS_MOST, BINDING_URL, LONGEST_WORDS, Texts
-from services.console.pages.forms import Form
 from services.console.screens.terms.section_fields import SEVERITIES
+from shared.pages.forms import Form
 from shared.terms.fields.descriptions import WORD_KEYS
 from shared.terms.fields.lookup import field_at
 

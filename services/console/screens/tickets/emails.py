@@ -9,12 +9,12 @@ from fastapi.responses import Response
 from garant.choices import Role
 from garant.client.support.inbox import LIST_MESSAGES
 from garant.client.support.outbox import GET_SENT_EMAIL, GIVE_UP_EMAIL, RESEND_EMAIL
-from services.console.pages.errors import SignInNeeded
-from services.console.pages.forms import name_choices
-from services.console.pages.paging import cut_page
 from services.console.screens.tickets.attachments import PICTURES
 from services.console.screens.tickets.screen import SCREEN
+from services.console.staff.paging import cut_page
 from services.console.staff.request import StaffRequest
+from shared.pages.errors import SignInNeeded
+from shared.pages.forms import name_choices
 
 _SHOWN_MOST = 50
 _STATES = (

@@ -11,10 +11,10 @@ from garant.client import quote_path
 from garant.client.support.contacts import LIST_CONTACTS, Contact
 from garant.client.support.tickets import GET_LIMITS, LIST_TICKETS, OPEN_TICKET, RESPOND
 from garant.time import Instant, format_instant
-from services.console.pages.forms import name_choices
 from services.console.screens.tickets.screen import KINDS, SCREEN, SEVERITIES, read_customer, read_past_moment
 from services.console.staff.request import RequestContext, StaffRequest
 from services.console.staff.screen import Match
+from shared.pages.forms import name_choices
 from shared.user_input.words import matches
 
 _ADDRESS = "/tickets/new"

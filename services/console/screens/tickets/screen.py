@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from garant.time import MINUTE
-from services.console.pages.errors import SignInNeeded
 from services.console.staff.request import RequestContext
 from services.console.staff.screen import Screen
+from shared.pages.errors import SignInNeeded
 
 SCREEN = Screen("tickets", position=2, shortcut="t", needs="tickets", is_routine=True)
 

@@ -39,7 +39,6 @@ from garant.client.support.tickets import (
 from garant.client.support.worklist import GET_NEXT_TICKET
 from garant.client.tokens import TokenMissing
 from garant.time import HOUR, MINUTE, Instant, format_instant
-from services.console.pages.forms import is_id, name_choices
 from services.console.people import LOCAL_PEOPLE
 from services.console.screens.tickets import reply_form
 from services.console.screens.tickets.attachments import PICTURES
@@ -47,6 +46,7 @@ from services.console.screens.tickets.screen import KINDS, SCREEN, SEVERITIES, r
 from services.console.screens.tickets.timeline import read_timeline
 from services.console.staff.request import RequestContext, StaffRequest
 from shared.calendar import day_start, local_date
+from shared.pages.forms import is_id, name_choices
 from shared.web.refusals import ignore_refusal
 
 _MINUTES_MOST = 1_440

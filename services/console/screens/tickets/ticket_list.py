@@ -11,11 +11,11 @@ from fastapi.responses import Response
 from garant.client import quote_path
 from garant.client.support.help_desks import GET_HELP_DESKS
 from garant.client.support.tickets import COUNT_TICKETS, LIST_TICKETS
-from services.console.pages.forms import name_choices
-from services.console.pages.paging import cut_page
 from services.console.screens.tickets.screen import KINDS, SCREEN
+from services.console.staff.paging import cut_page
 from services.console.staff.request import RequestContext, StaffRequest
 from services.console.staff.screen import Match
+from shared.pages.forms import name_choices
 
 _SHOWN_MOST = 50
 _CUSTOMERS_MOST = 3

@@ -22,10 +22,10 @@ from garant.client.support.tickets import (
     Ticket,
 )
 from garant.client.tokens import TokenMissing
-from services.console.pages.errors import SignInNeeded
 from services.console.screens.tickets.screen import SCREEN, read_customer
 from services.console.screens.tickets.ticket import explain_no_change, show, ticket_address
 from services.console.staff.request import RequestContext, StaffRequest
+from shared.pages.errors import SignInNeeded
 
 
 @SCREEN.get("/{ticket}/account")

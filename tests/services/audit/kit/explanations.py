@@ -21,9 +21,9 @@ from garant.money import parse_amount
 from garant.terms import BUILT_IN, Cap, Claim, CreditTerms, Exact, Tier, Tiers
 from garant.time import HOUR, format_instant
 from services.audit.explanations.quick_explanation import ExplainedCredit
-from services.console.pages.context import PageContext
-from services.console.pages.renderer import read_locale, render_page
-from services.console.screens.credits.explanation import add_explanation
+from shared.pages.context import PageContext
+from shared.pages.credits.explanation import add_explanation
+from shared.pages.renderer import read_locale, render_page
 from tests.services.audit.kit.example_journal import explanation
 from tests.services.sla.kit.story import Story, corrected, instant, observed, started, state
 

@@ -13,9 +13,9 @@ from urllib.parse import urldefrag, urlencode, urljoin, urlsplit
 import httpx2 as httpx
 
 from garant.choices import LANGUAGES
-from services.console.pages.renderer import read_locale
 from services.console.people import LOCAL_PEOPLE
 from services.console.staff.screen import find_screens
+from shared.pages.renderer import read_locale
 from tests.kit.effort import THOROUGH
 from tests.kit.waiting import WITHIN_S
 from tests.services.console.kit.console import OWN

@@ -14,7 +14,7 @@ from cli.local.ports import HOST
 from garant.choices import LANGUAGES
 from garant.client import BILLING, STATUS, SUPPORT
 from services.console.people import LOCAL_PEOPLE
-from services.console.screens.credits.explanation import address_of
+from shared.pages.credits.explanation import address_of
 from tests.kit.garant_up import garant_in
 from tests.kit.waiting import WITHIN_S, eventually
 from tests.services.console.kit.console import OWN, form_token

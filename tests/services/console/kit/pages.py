@@ -12,7 +12,7 @@ import pytest
 from playwright.sync_api import Page
 
 from garant.client import BILLING, SLA, STATUS, SUPPORT
-from services.console.pages import renderer
+from shared.pages import renderer
 from tests.repository.template_types.passed_values import render_checked_page
 from tests.services.console.kit.console import CLOSED_PORT
 
@@ -38,7 +38,7 @@ def share_compiled_templates(pytestconfig: pytest.Config) -> None:
 
 @pytest.fixture(autouse=True)
 def check_declared_types(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("services.console.pages.context.render_page", render_checked_page)
+    monkeypatch.setattr("shared.pages.context.render_page", render_checked_page)
 
 
 def avoid_default_ports(environment: pytest.MonkeyPatch) -> None:

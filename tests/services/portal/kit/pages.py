@@ -58,6 +58,4 @@ def browsing(browser, services):
 @pytest.fixture
 def unexplained(monkeypatch):
     """The explanations of this test never come."""
-    monkeypatch.setattr(
-        "services.console.background.credit_explanations.explain_progressively", lambda *_: ()
-    )
+    monkeypatch.setattr("shared.pages.credits.credit_explanations.explain_progressively", lambda *_: ())

@@ -8,10 +8,10 @@ from fastapi.testclient import TestClient
 from sqlalchemy import delete
 
 from garant.home import home_folder
-from services.console.portal.app import build_app
-from services.console.portal.customer_request import read_session
-from services.console.portal.sessions import Contact, Session
-from services.console.portal.settings import PortalSettings
+from services.portal.app import build_app
+from services.portal.customer_request import read_session
+from services.portal.sessions import Contact, Session
+from services.portal.settings import PortalSettings
 from services.support.mail.reading.parse_email import parse_email
 from services.support.tables import outgoing_emails
 from shared.database import wall_clock, write_transaction

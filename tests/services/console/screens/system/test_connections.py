@@ -12,10 +12,10 @@ from lxml import html
 from cli.local.ports import HOST, free_port
 from cli.server.compose.settings import ComposeSettings
 from garant.client.support.setup import GET_SETUP
-from services.console.portal.app import build_app as build_portal
-from services.console.portal.settings import PortalSettings
 from services.console.screens.system.connections import find_missing, write_lines
 from services.console.settings import ConsoleSettings
+from services.portal.app import build_app as build_portal
+from services.portal.settings import PortalSettings
 from services.support.settings import SupportSettings
 from shared.runtime.settings_file import read_settings_file
 from tests.cli.kit.commands import serve_api as serve_app

@@ -7,8 +7,8 @@ import pytest
 from garant.client.status.account_month import AccountMonth
 from garant.terms import BUILT_IN, Termination
 from garant.time import format_instant
-from services.console.screens.credits.explanation import _is_right_under_review
 from services.status.alerts.termination_alerts import TerminationWatch
+from shared.pages.credits.explanation import _is_right_under_review
 from tests.services.audit.kit.explanations import explain
 from tests.services.audit.kit.replicas import replica_of
 from tests.services.sla.kit.other_terms import promise, tiers, uptime

@@ -11,7 +11,6 @@ from garant.events import Check, Evidence, LocationConfigured, TargetConfigured
 from garant.terms import Exact
 from garant.time import DAY, MINUTE
 from services.audit.figures.unconfirmed_credits import rest_on_monitors
-from services.console.screens.credits.explanation import _list_reporters
 from services.status.page.history.snapshot import decode_snapshot, encode_snapshot, open_projection
 from services.status.page.history.target_history import forget_before, staff_corrections
 from services.status.registry.targets.latest_results import LatestResult, LatestResults
@@ -19,6 +18,7 @@ from services.status.registry.unconfirmed.api import unconfirmed_routes
 from services.status.registry.unconfirmed.downtime import find_reported_spans
 from services.status.registry.unconfirmed.watch import MonitorWatch, judge_votes
 from shared.locations.monitors import NO_SIGN_OF_LIFE, REPEATS_STOPPED
+from shared.pages.credits.explanation import _list_reporters
 from shared.requests.status.locations import CreditTotal
 from shared.settings import KafkaSettings
 from tests.services.audit.kit.explanations import explain

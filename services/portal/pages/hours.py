@@ -11,9 +11,9 @@ from fastapi.responses import Response
 
 from garant.client.status.account_month import GET_PORTAL_MONTH, Quota
 from garant.client.support.portal_work import LIST_OWN_WORK
-from services.console.portal.customer_request import CustomerContext, CustomerRequest
-from services.console.portal.pages.lists import PAGE_LENGTH, After
-from services.console.portal.pages.tickets import ask_status, read_tickets
+from services.portal.customer_request import CustomerContext, CustomerRequest
+from services.portal.pages.lists import PAGE_LENGTH, After
+from services.portal.pages.tickets import ask_status, read_tickets
 
 ROUTES = APIRouter()
 

@@ -15,8 +15,8 @@ from garant.money import format_amount, round_half_up
 from garant.time import DAY, HOUR, SECOND
 from services.audit.explanations.explanation import Explanation
 from services.audit.explanations.quick_explanation import ExplainedCredit
-from services.console.pages.context import PageContext
 from shared.calendar import day_start, local_date, zone
+from shared.pages.context import PageContext
 
 _MARKS_MOST = 6
 _STEPS = (*(hours * HOUR for hours in (1, 2, 3, 6, 12)), *(days * DAY for days in (1, 2, 5, 10, 20, 40, 70)))

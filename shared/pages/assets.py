@@ -13,7 +13,7 @@ class Assets(StaticFiles):
     """Serves static files that browsers may cache for ever, because their URLs change with their content."""
 
     def __init__(self) -> None:
-        super().__init__(directory=Path(__file__).parents[1] / "static")
+        super().__init__(directory=Path(__file__).parents[2] / "services/console/static")
 
     async def get_response(self, path: str, scope: Scope) -> Response:
         response = await super().get_response(path, scope)

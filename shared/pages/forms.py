@@ -20,10 +20,10 @@ from garant.client.fields import ID
 from garant.money import format_amount
 from garant.text import clean_text
 from garant.time import parse_instant
-from services.console.pages.form_merge import FormFields, merge_fields, read_opened
 from shared.calendar import zone
 from shared.locales.locale import Locale
 from shared.locales.mistakes import word_mistake
+from shared.pages.form_merge import FormFields, merge_fields, read_opened
 from shared.user_input.addresses import NamedAddress, read_addresses
 from shared.user_input.countries import read_country
 from shared.user_input.dates import read_date, read_moment

@@ -13,9 +13,9 @@ from starlette.exceptions import HTTPException
 
 from garant.client import RequestRefused
 from garant.client.tokens import TokenMissing
-from services.console.pages.browser_security import add_security_headers
-from services.console.pages.errors import ForeignForm, SignInNeeded
-from services.console.portal.customer_request import CustomerContext
+from services.portal.customer_request import CustomerContext
+from shared.pages.browser_security import add_security_headers
+from shared.pages.errors import ForeignForm, SignInNeeded
 
 log = structlog.get_logger()
 

@@ -19,14 +19,14 @@ from garant.choices import LANGUAGES
 from garant.client import RequestRefused
 from garant.client.support.portal import END_SESSION, REQUEST_SIGN_IN_LINK, START_SESSION
 from garant.time import DAY
-from services.console.pages.browser_security import cookie_arguments, local_path
-from services.console.portal.customer_request import (
+from services.portal.customer_request import (
     LANGUAGE_COOKIE,
     CustomerContext,
     CustomerRequest,
     read_session,
 )
-from services.console.portal.sessions import Session
+from services.portal.sessions import Session
+from shared.pages.browser_security import cookie_arguments, local_path
 from shared.security.link_secrets import LINK_SECRET
 from shared.web.refusals import ignore_refusal
 

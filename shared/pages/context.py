@@ -22,11 +22,11 @@ from garant.client import RequestRefused, ServiceAway
 from garant.client.support.profile import SeverityTexts
 from garant.terms import BUILT_IN
 from garant.time import MINUTE, parse_instant
-from services.console.pages.browser_security import cookie_arguments
-from services.console.pages.forms import Form
-from services.console.pages.renderer import render_page
 from shared.calendar import local_date
 from shared.locales.locale import Locale, preferred_language
+from shared.pages.browser_security import cookie_arguments
+from shared.pages.forms import Form
+from shared.pages.renderer import render_page
 from shared.profile.features import Feature
 from shared.terms.credit_periods import credit_day, read_period, split_credit_id
 

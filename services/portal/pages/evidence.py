@@ -6,8 +6,8 @@ from fastapi import APIRouter
 from fastapi.responses import Response
 
 from garant.client.billing.portal import LIST_OWN_CREDITS
-from services.console.background.evidence_files import EvidenceFiles, EvidenceTask, evidence_download
-from services.console.portal.customer_request import CustomerContext, CustomerRequest
+from services.portal.customer_request import CustomerContext, CustomerRequest
+from shared.pages.credits.evidence_files import EvidenceFiles, EvidenceTask, evidence_download
 
 ROUTES = APIRouter(prefix="/evidence")
 

@@ -18,13 +18,13 @@ from garant.client import RequestRefused, ServiceClient, quote_path
 from garant.client.billing.portal import GET_OWN_ACCOUNT, OwnAccount
 from garant.client.status.account_month import GET_PORTAL_MONTH
 from garant.client.support.profile import SeverityTexts
-from services.console.pages.context import PageContext, choose_language
-from services.console.pages.errors import ForeignForm, SignInNeeded
-from services.console.pages.renderer import read_locale
-from services.console.portal.sessions import Contact, Session, check_session
-from services.console.portal.settings import PortalSettings
-from services.console.portal.vendor import KnownVendor, Vendor
+from services.portal.sessions import Contact, Session, check_session
+from services.portal.settings import PortalSettings
+from services.portal.vendor import KnownVendor, Vendor
 from shared.clock import Clock
+from shared.pages.context import PageContext, choose_language
+from shared.pages.errors import ForeignForm, SignInNeeded
+from shared.pages.renderer import read_locale
 from shared.profile.subscription_names import name_subscriptions
 from shared.security.tokens import PORTAL_TOKEN
 

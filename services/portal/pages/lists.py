@@ -11,8 +11,8 @@ from starlette.exceptions import HTTPException
 from garant.client import RequestRefused
 from garant.client.billing.portal import GET_OWN_ACCOUNT, GET_OWN_CREDIT, OwnAccount, OwnCredit, OwnInvoice
 from garant.client.endpoint import Endpoint
-from services.console.portal.customer_request import CustomerContext
-from services.console.screens.credits.explanation import word_settlements
+from services.portal.customer_request import CustomerContext
+from shared.pages.credits.explanation import word_settlements
 
 PAGE_LENGTH = 50
 After = Annotated[int, Query(ge=0, lt=2**63)]

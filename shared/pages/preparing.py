@@ -6,8 +6,8 @@ from starlette.requests import Request
 from starlette.responses import HTMLResponse
 from starlette.types import ASGIApp, Receive, Scope, Send
 
-from services.console.pages.context import choose_language
-from services.console.pages.renderer import read_locale, render_template
+from shared.pages.context import choose_language
+from shared.pages.renderer import read_locale, render_template
 from shared.runtime.demonstration import STEPS, read_step
 
 _UNAFFECTED = ("/live", "/ready", "/metrics", "/events", "/static/")

@@ -17,9 +17,9 @@ from garant.client import RequestRefused
 from garant.client.billing.portal import LIST_OWN_INVOICES
 from garant.client.billing.statements import LIST_OWN_STATEMENTS
 from garant.client.status.account_month import GET_PORTAL_MONTH
-from services.console.portal.customer_request import CustomerContext, CustomerRequest
-from services.console.portal.pages.lists import read_list
-from services.console.portal.pages.month import MonthName
+from services.portal.customer_request import CustomerContext, CustomerRequest
+from services.portal.pages.lists import read_list
+from services.portal.pages.month import MonthName
 from shared.web.refusals import ignore_refusal
 
 ROUTES = APIRouter()

@@ -29,13 +29,13 @@ from services.audit.explanations.explanation import OVER_LIMIT, Explanation
 from services.audit.explanations.fee_and_cap import FeeLine
 from services.audit.explanations.promise import word_promise
 from services.audit.figures.format_values import format_fraction
-from services.console.background.credit_explanations import CreditExplanations
-from services.console.pages.context import PageContext
-from services.console.screens.credits.timeline import draw_timeline
 from shared.calendar import local_date
 from shared.figures.late_wording import late_locale
 from shared.locales.locale import Locale, read_translations
 from shared.locations.monitors import REPORTED_BY
+from shared.pages.context import PageContext
+from shared.pages.credits.credit_explanations import CreditExplanations
+from shared.pages.credits.timeline import draw_timeline
 from shared.terms.credit_periods import period_length
 from shared.terms.wording.locale import terms_locale
 

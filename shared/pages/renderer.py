@@ -15,8 +15,6 @@ from jinja2 import Environment, PackageLoader, StrictUndefined, select_autoescap
 from garant.choices import LANGUAGES, Language
 from garant.client.answer import Answer
 from garant.time import format_instant, parse_instant
-from services.console.pages.forms import Form
-from services.console.pages.invoicing_words import word_blocked, word_invoicing_limits
 from shared.figures.late_wording import is_harmless, late_locale, word_late_fact
 from shared.figures.month_wording import (
     word_exclusion_cost,
@@ -27,6 +25,8 @@ from shared.figures.month_wording import (
 from shared.locales.durations import format_minutes
 from shared.locales.locale import Locale, read_translations
 from shared.locations.formats import FORMATS
+from shared.pages.forms import Form
+from shared.pages.invoicing_words import word_blocked, word_invoicing_limits
 from shared.targets.kinds import list_kinds
 
 _PACKAGE = "services.console"

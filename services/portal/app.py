@@ -20,16 +20,16 @@ from starlette.types import ASGIApp, Message, Receive, Scope, Send
 from garant.client.status.evidence import GET_OWN_EVIDENCE
 from services.audit.explanations.quick_explanation import MODULES
 from services.audit.replay.worker_processes import prepare_processes
-from services.console.background.credit_explanations import CreditExplanations
-from services.console.background.evidence_files import EvidenceFiles
-from services.console.pages.assets import Assets
-from services.console.pages.browser_security import add_security_headers, is_same_origin
-from services.console.pages.preparing import show_preparation
-from services.console.portal import credit_links, pages, sign_in
-from services.console.portal.customer_request import LANGUAGE_COOKIE, CustomerContext, Portal, read_customer
-from services.console.portal.error_pages import add_error_pages
-from services.console.portal.settings import PortalSettings
+from services.portal import credit_links, pages, sign_in
+from services.portal.customer_request import LANGUAGE_COOKIE, CustomerContext, Portal, read_customer
+from services.portal.error_pages import add_error_pages
+from services.portal.settings import PortalSettings
 from shared.clock import Clock, wall_clock
+from shared.pages.assets import Assets
+from shared.pages.browser_security import add_security_headers, is_same_origin
+from shared.pages.credits.credit_explanations import CreditExplanations
+from shared.pages.credits.evidence_files import EvidenceFiles
+from shared.pages.preparing import show_preparation
 from shared.runtime.demonstration import read_step
 from shared.runtime.metrics import register_process_metrics
 from shared.security.tokens import PORTAL_TOKEN, service_token

@@ -19,10 +19,10 @@ from garant.client.billing.portal import (
 )
 from services.audit.explanations.quick_explanation import MODULES
 from services.audit.replay.worker_processes import prepare_processes
-from services.console.portal.customer_request import CustomerRequest
-from services.console.portal.pages.lists import After, read_list, read_settlements, read_with_account
-from services.console.portal.pages.month import read_own_month
-from services.console.screens.credits.explanation import add_explanation, address_of, name_entry
+from services.portal.customer_request import CustomerRequest
+from services.portal.pages.lists import After, read_list, read_settlements, read_with_account
+from services.portal.pages.month import read_own_month
+from shared.pages.credits.explanation import add_explanation, address_of, name_entry
 from shared.web.refusals import ignore_refusal
 
 ROUTES = APIRouter(prefix="/credits")

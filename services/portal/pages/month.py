@@ -16,10 +16,10 @@ from garant.client.billing.portal import CLAIM_OWN_PERIOD, GET_OWN_ACCOUNT, LIST
 from garant.client.status.account_month import GET_PORTAL_MONTH, AccountMonth, FirstResponse
 from garant.client.status.budgets import LIST_PORTAL_BUDGETS
 from garant.money import format_amount
-from services.console.portal.customer_request import CustomerContext, CustomerRequest
-from services.console.portal.pages.incidents import explains, read_incidents
-from services.console.portal.pages.lists import read_settlements
-from services.console.portal.pages.tickets import ask_status, read_tickets, word_postponements
+from services.portal.customer_request import CustomerContext, CustomerRequest
+from services.portal.pages.incidents import explains, read_incidents
+from services.portal.pages.lists import read_settlements
+from services.portal.pages.tickets import ask_status, read_tickets, word_postponements
 from shared.calendar import month_of, period_containing
 from shared.figures.month_wording import ClaimNote, word_awaited_usage, word_deciding_target, word_early_claim
 from shared.locales.durations import format_downtime

@@ -10,8 +10,8 @@ from fastapi.responses import Response
 from garant.client.status.account_month import AccountMonth, Outage
 from garant.client.status.own_incidents import GET_OWN_INCIDENT, LIST_OWN_INCIDENTS, OwnIncident, OwnIncidents
 from garant.time import parse_instant
-from services.console.portal.customer_request import CustomerContext, CustomerRequest
-from services.console.portal.pages.tickets import ask_status
+from services.portal.customer_request import CustomerContext, CustomerRequest
+from services.portal.pages.tickets import ask_status
 from shared.calendar import day_start, next_month
 from shared.web.markdown import render_markdown
 

@@ -13,8 +13,8 @@ from garant.client import RequestRefused, quote_path
 from garant.client.endpoint import Endpoint
 from garant.client.status.account_month import GET_PORTAL_CHANGES, TicketChanges
 from garant.client.support.portal import GET_OWN_TICKET, LIST_OWN_TICKETS, OPEN_OWN_TICKET, OwnTicket
-from services.console.portal.customer_request import CustomerContext, CustomerRequest
-from services.console.portal.pages.lists import PAGE_LENGTH, After
+from services.portal.customer_request import CustomerContext, CustomerRequest
+from services.portal.pages.lists import PAGE_LENGTH, After
 from shared.figures.late_wording import late_locale
 from shared.profile.subscription_names import name_subscriptions
 from shared.terms.wording.locale import terms_locale
