@@ -52,7 +52,7 @@ from shared.database import read_transaction, write_transaction
 from shared.settings import KafkaSettings
 from shared.topics import TOPIC_OF, UPTIME_CHANGES
 from shared.web.api import add_health, add_portal_routes, new_api
-from shared.web.support_client import SupportClient
+from shared.web.peer_client import PeerClient
 from tests.cli.kit.commands import TOKEN, serve_api
 from tests.kit.databases import SetClock, migrated_database
 from tests.services.status.kit.projected_page import SILENT_AFTER, page_config
@@ -130,7 +130,7 @@ class Services:
     def _serve_billing(self, stack: ExitStack, engine: Engine) -> list[Any]:
         """Returns the events of its subscriptions."""
         settings = BillingSettings()
-        support = SupportClient(SUPPORT.url, lambda: TOKEN, "GARANT_BILLING_SUPPORT")
+        support = PeerClient(SUPPORT.url, lambda: TOKEN, "GARANT_BILLING_SUPPORT")
         sources = Sources(STATUS.url, lambda: TOKEN, support)
         api = build_billing(engine, settings.rules, TOKEN, self.clock, list, list)
         statements = statement_routes(engine, settings.rules, sources, self.clock)
@@ -183,7 +183,7 @@ class Services:
         of_accounts = account_routes(self.replica, clock), account_budget_routes(self.replica, clock)
         routes = (
             target_routes(projection, views, results, publisher, clock),
-            terms_routes(engine, projection, publisher, SupportClient(SUPPORT.url, lambda: TOKEN, ""), clock),
+            terms_routes(engine, projection, publisher, PeerClient(SUPPORT.url, lambda: TOKEN, ""), clock),
             measuring_routes(projection, views, clock),
             report_routes(self.report, clock),
             budget_routes(self.budgets),

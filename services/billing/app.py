@@ -93,7 +93,7 @@ from shared.settings import DatabaseSettings, KafkaSettings
 from shared.terms.follower import TermsFollower
 from shared.topics import Topic
 from shared.web.api import add_portal_routes, guarded
-from shared.web.support_client import SupportClient
+from shared.web.peer_client import PeerClient
 
 log = structlog.get_logger()
 
@@ -133,14 +133,14 @@ async def _run(
 ) -> None:
     connector = open_connector(settings.invoiced_by)  # first, because its settings may be wrong
     token = service_token(TOKEN, settings.token, home)
-    support = SupportClient(
+    support = PeerClient(
         settings.support_url,
         partial(caller_token, SUPPORT_TOKEN, settings.support_token, home),
         "GARANT_BILLING_SUPPORT",
     )
     status_token = partial(caller_token, STATUS_TOKEN, settings.status_token, home)
     sources = Sources(settings.status_url, status_token, support)
-    status = SupportClient(settings.status_url.rstrip("/"), status_token, "GARANT_BILLING_STATUS", "status")
+    status = PeerClient(settings.status_url.rstrip("/"), status_token, "GARANT_BILLING_STATUS", "status")
     outages = OutageCheck(engine, status, clock)
     heartbeat, connection = Heartbeat("consumer"), KafkaConnection(kafka, "billing")
     topics = CREDITS_ONLY_TOPICS if settings.rules.credits_only else TOPICS

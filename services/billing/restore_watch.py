@@ -15,11 +15,11 @@ from services.billing.tables import ERASURES, activity, credit_notes, invoices, 
 from shared.database import Clock
 from shared.restore.notes import read_unreported
 from shared.restore.watch import WatchedDatabase, report_to
-from shared.web.support_client import SupportClient
+from shared.web.peer_client import PeerClient
 
 
 def describe_database(
-    engine: Engine, rules: Callable[[], InvoicingRules], support: SupportClient, clock: Clock
+    engine: Engine, rules: Callable[[], InvoicingRules], support: PeerClient, clock: Clock
 ) -> WatchedDatabase:
     """Tells `RestoreWatch` which of billing's tables reveal a restore by losing rows. The activity log alone
     is not enough: it omits the invoices and credit notes that billing issues by itself."""

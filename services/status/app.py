@@ -104,7 +104,7 @@ from shared.service.service_runner import Task, run_service
 from shared.settings import KafkaSettings
 from shared.topics import TERMS_EVENTS
 from shared.web.api import add_conditions, add_portal_routes
-from shared.web.support_client import SupportClient
+from shared.web.peer_client import PeerClient
 
 log = structlog.get_logger()
 
@@ -203,7 +203,7 @@ async def _run(
     budgets = BudgetBook(replica)
     signer = Signer(engine, clock, settings.signing_key_file, kafka)
     builder = EvidenceBuilder(kafka, replica)
-    support = SupportClient(
+    support = PeerClient(
         settings.support_url,
         partial(caller_token, SUPPORT_TOKEN, settings.support_token, home),
         "GARANT_STATUS_SUPPORT",

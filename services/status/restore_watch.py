@@ -15,10 +15,10 @@ from services.status.tables import FORMER_SUBSCRIBERS, activity
 from shared.database import Clock, wall_clock, write_transaction
 from shared.database.outbox_restore import open_stopped_database
 from shared.restore.watch import WatchedDatabase, report_to
-from shared.web.support_client import SupportClient
+from shared.web.peer_client import PeerClient
 
 
-def describe_database(engine: Engine, support: SupportClient, clock: Clock) -> WatchedDatabase:
+def describe_database(engine: Engine, support: PeerClient, clock: Clock) -> WatchedDatabase:
     """The status service's database, for its `RestoreWatch`."""
 
     def leave_again(left: Mapping[str, int]) -> None:

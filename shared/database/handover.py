@@ -8,7 +8,7 @@ from collections.abc import Awaitable, Callable
 import structlog
 
 from shared.database.queues import run_queue
-from shared.web.support_client import SupportAway
+from shared.web.peer_client import PeerAway
 
 log = structlog.get_logger()
 
@@ -21,9 +21,9 @@ async def keep_handing_over(
     retry_s: float | None = None,
     note_away: Callable[[bool], object] = lambda _: None,
 ) -> None:
-    """Runs `send` with `run_queue`, and keeps running when `send` raises SupportAway.
+    """Runs `send` with `run_queue`, and keeps running when `send` raises PeerAway.
 
-    Each new reason for SupportAway is logged as `<queue>.waiting`. The next attempt follows after `retry_s`
+    Each new reason for PeerAway is logged as `<queue>.waiting`. The next attempt follows after `retry_s`
     seconds if that is given, or else once `rest()` returns. Before each pause, `note_away` is called with
     whether the attempt failed. A failed request may still have arrived, so `send` must only send what support
     can deduplicate.
@@ -36,7 +36,7 @@ async def keep_handing_over(
             if await send():
                 return True
             problem = ""
-        except SupportAway as error:
+        except PeerAway as error:
             if str(error) != problem:
                 log.warning(f"{queue}.waiting", reason=str(error))
             problem = str(error)

@@ -25,7 +25,7 @@ from garant.errors import OperatorError, Unavailable
 from shared.database.errors import is_database_failure
 from shared.database.transactions import WriteWatch
 from shared.runtime.metrics import QUEUE_FAILURES
-from shared.web.support_client import SupportAway, SupportFailed
+from shared.web.peer_client import PeerAway, PeerFailed
 
 log = structlog.get_logger()
 
@@ -57,7 +57,7 @@ async def run_queue(
 
 def is_outage(error: Exception) -> bool:
     """Whether `error` is no fault of a row: the database or another service is away, or wrongly set up."""
-    is_away = isinstance(error, SupportAway | Unavailable) and not isinstance(error, SupportFailed)
+    is_away = isinstance(error, PeerAway | Unavailable) and not isinstance(error, PeerFailed)
     return is_away or isinstance(error, OperatorError) or is_database_failure(error)
 
 

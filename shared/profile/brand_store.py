@@ -15,7 +15,7 @@ from shared.database import insert_missing, read_transaction, write_transaction
 from shared.database.recovery import PARTLY_REBUILT
 from shared.locales.locale import format_for_country
 from shared.profile.reader import ASK_EVERY_S
-from shared.web.support_client import SupportAway, SupportClient
+from shared.web.peer_client import PeerAway, PeerClient
 
 
 class BrandStore:
@@ -48,11 +48,11 @@ class BrandStore:
             row = {"version": self.current_version(connection) + 1, "brand": json.encode(brand).decode()}
             insert_missing(connection, self._table, [row])
 
-    def copy(self, engine: Engine, support: SupportClient) -> None:
-        with suppress(SupportAway):
+    def copy(self, engine: Engine, support: PeerClient) -> None:
+        with suppress(PeerAway):
             self.save(engine, support.get(GET_BRAND, 3.0).plain())
 
-    async def follow(self, engine: Engine, support: SupportClient, beat: Callable[[], None]) -> None:
+    async def follow(self, engine: Engine, support: PeerClient, beat: Callable[[], None]) -> None:
         """Periodically copies the brand from the support service, until the task is cancelled."""
         while True:
             await asyncio.to_thread(self.copy, engine, support)

@@ -11,7 +11,7 @@ from garant.client.support.profile import GET_PROFILE, Profile
 from garant.client.tokens import TokenMissing
 from shared.clock import Clock, wall_clock
 from shared.locales.locale import format_for_country
-from shared.web.support_client import SupportAway
+from shared.web.peer_client import PeerAway
 
 ASK_EVERY_S = 10
 _TIMEOUT_S = 3.0
@@ -19,7 +19,7 @@ _TIMEOUT_S = 3.0
 
 class KnownProfile:
     """Caches the vendor's profile, so that it stays available while the support service is unreachable. `ask`
-    makes the request: pass `SUPPORT.call` in the console and commands, and `SupportClient.get` in a service.
+    makes the request: pass `SUPPORT.call` in the console and commands, and `PeerClient.get` in a service.
     `last` is the cached profile, or None until support has answered."""
 
     def __init__(self, ask: Callable[..., Any], clock: Clock = wall_clock) -> None:
@@ -36,6 +36,6 @@ class KnownProfile:
         seconds, a call blocks while it asks support again."""
         if self._clock() >= self._ask_at:
             self._ask_at = self._clock() + ASK_EVERY_S * 1_000
-            with suppress(RequestRefused, SupportAway, TokenMissing):
+            with suppress(RequestRefused, PeerAway, TokenMissing):
                 self.keep(self._ask(GET_PROFILE, timeout_s=_TIMEOUT_S))
         return self.last or GET_PROFILE.read({})

@@ -35,7 +35,7 @@ from shared.requests.support.backups import RestoreReport
 from shared.restore.notes import forget_restore, note_restored, read_unreported
 from shared.settings import KafkaSettings
 from shared.topics import LEAVERS
-from shared.web.support_client import SupportAway, SupportClient
+from shared.web.peer_client import PeerAway, PeerClient
 
 log = structlog.get_logger()
 
@@ -63,7 +63,7 @@ class WatchedDatabase(Struct, frozen=True):
     `changes` has the time column of each append-only table whose rows are counted to detect a restore.
     `begin_restore` receives the names of the tables that have lost rows. `leave_again` erases or unsubscribes
     people again, and receives them in the form that `Leavers.find` takes. `report` opens support's review of
-    the restore, and may raise SupportAway. `unprotected` is 1 while the `restore.leavers` topic is unusable.
+    the restore, and may raise PeerAway. `unprotected` is 1 while the `restore.leavers` topic is unusable.
     """
 
     service: str
@@ -75,7 +75,7 @@ class WatchedDatabase(Struct, frozen=True):
     begin_restore: Callable[[Connection, Collection[str]], None] = lambda *_: None
 
 
-def report_to(support: SupportClient) -> Callable[[RestoreReport], Awaitable[object]]:
+def report_to(support: PeerClient) -> Callable[[RestoreReport], Awaitable[object]]:
     """Returns a `WatchedDatabase.report` callback that reports a restore to support over HTTP."""
     return lambda report: support.call(REPORT_RESTORE, body=report.model_dump())
 
@@ -205,7 +205,7 @@ class RestoreWatch:
             report.is_kafka_intact = bool(self._found)
             try:
                 await self._database.report(report)
-            except SupportAway:
+            except PeerAway:
                 return False
             await asyncio.to_thread(forget_restore, self._engine, self._tables)
         return True

@@ -14,7 +14,7 @@ from services.billing.customers.store import list_names
 from shared.database import read_transaction
 from shared.database.handover import keep_handing_over
 from shared.database.queues import rest_until_work
-from shared.web.support_client import Refusal, SupportClient
+from shared.web.peer_client import PeerClient, Refusal
 
 log = structlog.get_logger()
 
@@ -24,7 +24,7 @@ _REPEAT_S = 3_600.0
 """Seconds after which unchanged names are sent again, because support's database may have been replaced."""
 
 
-async def hand_over_names(engine: Engine, support: SupportClient, beat: Callable[[], None]) -> None:
+async def hand_over_names(engine: Engine, support: PeerClient, beat: Callable[[], None]) -> None:
     """Sends all customer names to support after each change, until cancelled or the database fails."""
     sent: list[tuple[str, str]] | None = None
     sent_at = 0.0

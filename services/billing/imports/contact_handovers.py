@@ -23,7 +23,7 @@ from services.billing.tables import contact_handovers
 from shared.database import Clock, read_transaction, write_transaction
 from shared.database.handover import keep_handing_over
 from shared.database.queues import is_not_set_aside, setting_aside
-from shared.web.support_client import Refusal, SupportClient
+from shared.web.peer_client import PeerClient, Refusal
 
 log = structlog.get_logger()
 
@@ -66,7 +66,7 @@ def finish_handover(engine: Engine, id: str) -> None:
 
 
 async def hand_over_contacts(
-    engine: Engine, support: SupportClient, clock: Clock, beat: Callable[[], None]
+    engine: Engine, support: PeerClient, clock: Clock, beat: Callable[[], None]
 ) -> None:
     """Sends the support service the queued contacts that an importing client left behind. Runs until it is
     cancelled or the database fails. Several instances may run at once: support adds a contact only once."""
@@ -74,9 +74,9 @@ async def hand_over_contacts(
     await keep_handing_over(_QUEUE, send, beat, lambda: asyncio.sleep(_CHECK_EVERY_S))
 
 
-async def hand_over_next(engine: Engine, support: SupportClient, clock: Clock) -> bool:
+async def hand_over_next(engine: Engine, support: PeerClient, clock: Clock) -> bool:
     """Sends support the oldest contacts that an importing client left behind. Returns False if there are
-    none. Raises SupportAway if support is unreachable."""
+    none. Raises PeerAway if support is unreachable."""
     left = await asyncio.to_thread(_read_oldest, engine, clock() - _LEFT_TO_CALLER_MS)
     if left is None:
         return False

@@ -33,7 +33,7 @@ from shared.database.handover import keep_handing_over
 from shared.database.leader_election import leadership
 from shared.database.queues import is_not_set_aside, report_failure, setting_aside
 from shared.requests.support.invoice_email import InvoiceEmail
-from shared.web.support_client import Refusal, SupportClient
+from shared.web.peer_client import PeerClient, Refusal
 
 log = structlog.get_logger()
 
@@ -50,7 +50,7 @@ type _Document = InvoiceDocument | Invoice
 
 async def send_invoice_emails(
     engine: Engine,
-    support: SupportClient,
+    support: PeerClient,
     beat: Callable[[], None],
     wait_for_emails: Callable[[], Awaitable[None]] = lambda: asyncio.sleep(_CHECK_EVERY_S),
 ) -> None:
@@ -74,11 +74,11 @@ async def send_invoice_emails(
         await keep_handing_over(_QUEUE, send, beat, wait_for_emails, _RETRY_S)
 
 
-async def send_next(engine: Engine, support: SupportClient) -> bool:
+async def send_next(engine: Engine, support: PeerClient) -> bool:
     """Passes the oldest queued email to the support service. If the customer's personal data was erased
     meanwhile, asks support to erase the customer's invoice emails instead.
 
-    Returns False if the queue is empty. Raises SupportAway if support is unreachable.
+    Returns False if the queue is empty. Raises PeerAway if support is unreachable.
     """
     email = await asyncio.to_thread(_write_next, engine)
     if email is None:
@@ -88,7 +88,7 @@ async def send_next(engine: Engine, support: SupportClient) -> bool:
     return True
 
 
-async def _hand_over(engine: Engine, support: SupportClient, email: InvoiceEmail | _Document) -> None:
+async def _hand_over(engine: Engine, support: PeerClient, email: InvoiceEmail | _Document) -> None:
     if not isinstance(email, InvoiceEmail):
         await support.call(ERASE_INVOICE_EMAILS, email.account)
         await asyncio.to_thread(_store_result, engine, email.number, {"problem": "forgotten"}, is_erased=True)

@@ -23,7 +23,7 @@ from services.billing.invoices.store import read_document
 from services.billing.tables import credit_notes, invoice_emails, invoices, voids
 from shared.database import Clock, read_transaction, write_transaction
 from shared.database.long_lists import select_in
-from shared.web.support_client import Refusal, SupportAway, SupportClient, fetch_deliveries
+from shared.web.peer_client import PeerAway, PeerClient, Refusal, fetch_deliveries
 
 log = structlog.get_logger()
 
@@ -45,9 +45,9 @@ _is_reported = _HAS_FAILED & _email.problem.in_((*_PROBLEMS.values(), "lost"))
 _is_with_support = _email.sent_at.is_not(None) | _is_reported
 
 
-async def follow_deliveries(engine: Engine, support: SupportClient) -> None:
+async def follow_deliveries(engine: Engine, support: PeerClient) -> None:
     """Asks the support service which invoice emails wait or have failed, and stores that as their problem.
-    Once the mail relay has accepted an email, its time replaces the problem. Raises SupportAway if support is
+    Once the mail relay has accepted an email, its time replaces the problem. Raises PeerAway if support is
     unreachable."""
     reported = await asyncio.to_thread(_list_reported, engine)
     if reported is None:
@@ -91,16 +91,14 @@ def _list_reported(engine: Engine) -> dict[_Key, str] | None:
         return {(row.number, row.resent_at): row.problem for row in rows}
 
 
-async def _list_unsent(support: SupportClient) -> list[InvoiceEmailDelivery]:
+async def _list_unsent(support: PeerClient) -> list[InvoiceEmailDelivery]:
     found: list[InvoiceEmailDelivery] = []
     while True:
         answer = await support.call(
             LIST_INVOICE_EMAILS, waiting=True, after=found[-1].id if found else "", limit=_PAGE
         )
         if isinstance(answer, Refusal):
-            raise SupportAway(
-                f"support answered {answer.status} when asked which emails bounced; see its log"
-            )
+            raise PeerAway(f"support answered {answer.status} when asked which emails bounced; see its log")
         found += answer
         if len(answer) < _PAGE:
             return found

@@ -14,7 +14,7 @@ from garant.client.status.account_month import GET_ACCOUNT_MONTH, AccountMonth
 from garant.client.support.tickets import GET_TICKET_SUBJECTS
 from garant.client.tokens import TokenMissing
 from garant.errors import Unavailable
-from shared.web.support_client import Refusal, SupportClient
+from shared.web.peer_client import PeerClient, Refusal
 
 _TIMEOUT_S = 10.0
 _TICKETS_AT_ONCE = 50
@@ -31,7 +31,7 @@ class Sources:
     """The client for a statement's data from the status and support services. `status_token` returns the
     token for the status service at `status_url`."""
 
-    def __init__(self, status_url: str, status_token: Callable[[], str], support: SupportClient) -> None:
+    def __init__(self, status_url: str, status_token: Callable[[], str], support: PeerClient) -> None:
         self._url, self._token, self.support = status_url.rstrip("/"), status_token, support
 
     async def fetch_figures(
@@ -67,7 +67,7 @@ class Sources:
 
     async def fetch_subjects(self, account: str, tickets: Sequence[str]) -> dict[str, str]:
         """Fetches the subjects of the account's `tickets` by id, leaving out tickets without a subject.
-        Raises SupportAway if the support service is unreachable."""
+        Raises PeerAway if the support service is unreachable."""
         subjects: dict[str, str] = {}
         for start in range(0, len(tickets), _TICKETS_AT_ONCE):
             batch = tickets[start : start + _TICKETS_AT_ONCE]

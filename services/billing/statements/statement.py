@@ -41,7 +41,7 @@ from shared.database import Clock, read_transaction
 from shared.profile.subscription_names import name_subscriptions
 from shared.requests.support.customer_emails import Tax
 from shared.terms.credit_periods import is_for_month
-from shared.web.support_client import SupportAway
+from shared.web.peer_client import PeerAway
 
 
 class Statement(statements.Statement):
@@ -80,7 +80,7 @@ async def gather_statement(
     reviews = await asyncio.to_thread(_read_reviews, engine, account, local_date(clock(), rules.zone))
     figures = await sources.fetch_figures(account, month, reviews)
     statement = await asyncio.to_thread(_add_ledger, engine, rules, figures, month, clock())
-    with suppress(SupportAway):
+    with suppress(PeerAway):
         statement.subjects = await sources.fetch_subjects(account, statement.tickets)
     return statement
 

@@ -17,7 +17,7 @@ from garant.errors import NotFound
 from services.status.alerts.store import check_alert, list_alerts, queue_alert
 from shared.database import Clock, read_transaction, write_transaction
 from shared.web.api import AnyId
-from shared.web.support_client import SupportAway, SupportClient, fetch_deliveries
+from shared.web.peer_client import PeerAway, PeerClient, fetch_deliveries
 
 _SUPPORT_TIMEOUT_S = 3.0
 
@@ -27,7 +27,7 @@ def alert_routes(
     zone: Callable[[], str],
     console_url: str,
     clock: Clock,
-    support: SupportClient | None = None,
+    support: PeerClient | None = None,
 ) -> APIRouter:
     """The routes for alerts to staff. `zone` returns the time zone of the terms. Without `support`, the
     delivery of emails is unknown."""
@@ -41,7 +41,7 @@ def alert_routes(
         alerts = await asyncio.to_thread(read_alerts, limit, only)
         queued, found = [one.alert for one in alerts if one.email == "queued"], {}
         if support:
-            with suppress(SupportAway, TimeoutError):  # alerts are read most when something is broken
+            with suppress(PeerAway, TimeoutError):  # alerts are read most when something is broken
                 async with asyncio.timeout(_SUPPORT_TIMEOUT_S):
                     found = await fetch_deliveries(support, "alert", queued)
         return [one.model_copy(update={"delivery": found.get(one.alert)}) for one in alerts]

@@ -24,7 +24,7 @@ from services.status.tables import alerts
 from shared.database import Clock, read_transaction, write_transaction
 from shared.database.handover import keep_handing_over
 from shared.database.queues import is_not_set_aside, is_outage, rest_until_work, setting_aside
-from shared.web.support_client import Refusal, SupportAway, SupportClient
+from shared.web.peer_client import PeerAway, PeerClient, Refusal
 
 log = structlog.get_logger()
 
@@ -38,15 +38,13 @@ _REASONS = {
 }
 
 
-async def deliver_alerts(
-    engine: Engine, support: SupportClient, clock: Clock, beat: Callable[[], None]
-) -> None:
+async def deliver_alerts(engine: Engine, support: PeerClient, clock: Clock, beat: Callable[[], None]) -> None:
     """Hands queued alerts over to support, until the task is cancelled or the database fails."""
     send = partial(deliver_waiting, engine, support, clock)
     await keep_handing_over(_QUEUE, send, beat, rest_until_work(engine, _CHECK_EVERY_S))
 
 
-async def deliver_waiting(engine: Engine, support: SupportClient, clock: Clock) -> None:
+async def deliver_waiting(engine: Engine, support: PeerClient, clock: Clock) -> None:
     """Hands the oldest alerts to support, in order. If support is unreachable, they wait up to a day."""
     for row in await asyncio.to_thread(_read_waiting, engine, clock()):
         with setting_aside(_QUEUE, row.alert):
@@ -54,7 +52,7 @@ async def deliver_waiting(engine: Engine, support: SupportClient, clock: Clock) 
                 return
 
 
-async def _deliver(engine: Engine, support: SupportClient, row: Row[Any], now: int) -> EmailState:
+async def _deliver(engine: Engine, support: PeerClient, row: Row[Any], now: int) -> EmailState:
     state: EmailState
     if row.at < now - STALE_MS:
         state, reason = "given up", row.reason or "it is more than a day old"
@@ -63,7 +61,7 @@ async def _deliver(engine: Engine, support: SupportClient, row: Row[Any], now: i
             answer = await support.call(QUEUE_STAFF_ALERT, body=json.loads(row.body))
             state = "refused" if isinstance(answer, Refusal) else answer.state
             reason = _REASONS.get(state, "")
-        except SupportAway as error:
+        except PeerAway as error:
             if not is_outage(error):
                 raise
             state, reason = "waiting", str(error)

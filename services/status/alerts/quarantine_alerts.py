@@ -10,7 +10,7 @@ from garant.client.support.inbox import LIST_QUARANTINED_ACCOUNTS, QuarantinedAc
 from garant.client.support.staff_alerts import MAX_LISTED, EmailsQuarantined
 from garant.time import HOUR
 from services.status.page.subscribers.bookmarks import Checkpoints, Finding, Reached, checkpoint_of
-from shared.web.support_client import SupportAway, SupportClient
+from shared.web.peer_client import PeerAway, PeerClient
 
 _ASK_EVERY_S = 30.0
 
@@ -21,11 +21,11 @@ class QuarantineWatch:
     def __init__(self) -> None:
         self.waiting: list[QuarantinedAccount] = []
 
-    async def run(self, support: SupportClient) -> None:
+    async def run(self, support: PeerClient) -> None:
         """Fetches the accounts with quarantined emails every 30 seconds, until the task is cancelled."""
         while True:
             await asyncio.sleep(_ASK_EVERY_S)
-            with suppress(SupportAway):
+            with suppress(PeerAway):
                 answer = await support.call(LIST_QUARANTINED_ACCOUNTS)
                 self.waiting = answer if isinstance(answer, list) else []
 

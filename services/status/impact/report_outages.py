@@ -28,7 +28,7 @@ from services.status.runtime.pauses import with_pauses
 from shared.clock import Clock
 from shared.database.handover import keep_handing_over
 from shared.requests.support.outages import DownTarget, Downtime, RecentIncident, RecentOutages
-from shared.web.support_client import SupportAway, SupportClient
+from shared.web.peer_client import PeerAway, PeerClient
 
 _LOOK_EVERY_S = 1.0
 _OUTAGES_PER_SECOND, _LONGEST_PAUSE_S = 250, 10
@@ -46,7 +46,7 @@ async def report_outages(
     projection: PageProjection,
     written: TextWatcher,
     replica: JournalReplica,
-    support: SupportClient,
+    support: PeerClient,
     is_up_to_date: Callable[[], bool],
     clock: Clock,
 ) -> None:
@@ -75,7 +75,7 @@ async def report_outages(
             except Unavailable:
                 return
             if await support.call(PUT_OUTAGES, body=report.model_dump(mode="json")) is not None:
-                raise SupportAway("support cannot read the report; run the same release of both services")
+                raise PeerAway("support cannot read the report; run the same release of both services")
             ongoing = sum(one.ends_at is None for found in outages.values() for one in found)
             await asyncio.sleep(min(ongoing // _OUTAGES_PER_SECOND, _LONGEST_PAUSE_S))
         seen, reported = version, news

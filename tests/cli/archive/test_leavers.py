@@ -34,7 +34,7 @@ from shared.kafka.topic_admin import ensure_topics
 from shared.restore.notes import read_unreported
 from shared.restore.watch import RestoreWatch
 from shared.topics import LEAVERS
-from shared.web.support_client import SupportClient
+from shared.web.peer_client import PeerClient
 from tests.cli.kit.commands import TOKEN, garant, garant_json
 from tests.cli.kit.erasure import ADDRESS, CLOCK, EVERYWHERE, OTHER, engines, find  # noqa: F401
 from tests.cli.kit.secure_billing import SUBSCRIPTION
@@ -56,7 +56,7 @@ class WatchedDatabases:
         self.engines, self.kafka, self.dumps = engines, kafka, {}
 
     def watch(self, service):
-        engine, support = self.engines[service], SupportClient(SUPPORT.url, lambda: TOKEN, "TEST")
+        engine, support = self.engines[service], PeerClient(SUPPORT.url, lambda: TOKEN, "TEST")
         database = {
             "billing": lambda: billing_watch.describe_database(engine, lambda: RULES, support, CLOCK),
             "status": lambda: status_watch.describe_database(engine, support, CLOCK),

@@ -7,7 +7,7 @@ from services.billing.customers import name_handover
 from services.billing.customers.store import delete_customer, put_customer
 from services.support.notifications.customer_names import read_customer_names
 from shared.database import wall_clock, write_transaction
-from shared.web.support_client import SupportClient
+from shared.web.peer_client import PeerClient
 from tests.kit.waiting import eventually
 from tests.services.billing.kit.basics import billing_database
 from tests.services.support.kit.basics import TOKEN, serve_api, support_database
@@ -30,7 +30,7 @@ async def test_support_follows_the_names(tmp_path, monkeypatch):
         with write_transaction(billing) as connection:
             for account, name in names.items():
                 put_customer(connection, account, Customer(name=name), wall_clock)
-        client = SupportClient(url, lambda: TOKEN, "X")
+        client = PeerClient(url, lambda: TOKEN, "X")
         task = asyncio.create_task(name_handover.hand_over_names(billing, client, lambda: None))
         try:
             await asyncio.to_thread(eventually, is_copied)

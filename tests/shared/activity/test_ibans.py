@@ -10,7 +10,7 @@ from garant.client import BILLING, STATUS, SUPPORT
 from services.billing.customers.seller.jobs import IbanWatch
 from services.billing.tables import BILLING_DATABASE, activity, iban_changes
 from shared.database.schema import apply_migrations
-from shared.web.support_client import SupportAway, SupportClient
+from shared.web.peer_client import PeerAway, PeerClient
 from tests.cli.kit.commands import TOKEN, garant, garant_json
 from tests.kit.broken_steps import break_for, retry_set_aside
 from tests.kit.databases import SetClock
@@ -22,7 +22,7 @@ OLD, NEW = "CH4431999123000889012", "CH9300762011623852957"
 
 
 def watch(engines, rules=DEFAULT_RULES, token=TOKEN):
-    clients = SupportClient(SUPPORT.url, lambda: token, ""), SupportClient(STATUS.url, lambda: TOKEN, "")
+    clients = PeerClient(SUPPORT.url, lambda: token, ""), PeerClient(STATUS.url, lambda: TOKEN, "")
     return IbanWatch(engines["billing"], lambda: rules, *clients, SetClock())
 
 
@@ -36,7 +36,7 @@ def test_a_stored_iban_alerts_people_once_also_if_support_was_away(engines, tmp_
     garant("seller set", str(DEMO_SELLER))
     garant(f"seller set --town Bern --iban {OLD}")
     garant(f"seller set --by anna --iban {NEW}")
-    with pytest.raises(SupportAway):
+    with pytest.raises(PeerAway):
         asyncio.run(watch(engines, token="").check())
     assert [len(bodies(engines["status"], one)) for one in (chat, program)] == [2, 0]
     for _ in range(2):

@@ -31,7 +31,7 @@ from shared.database.queues import (
     setting_aside,
     take_results,
 )
-from shared.web.support_client import SupportAway, SupportFailed
+from shared.web.peer_client import PeerAway, PeerFailed
 from tests.kit.databases import KINDS, SetClock, empty_url
 from tests.kit.waiting import WITHIN_S, until
 
@@ -81,7 +81,7 @@ async def test_the_runner_rests_only_when_nothing_is_left_and_ends_only_with_an_
 
 async def test_a_queue_for_support_outlasts_its_outage_and_logs_each_reason_once() -> None:
     steps: list[object] = []
-    results = [SupportAway("down"), SupportAway("down"), SupportAway("503"), True, False, AWAY]
+    results = [PeerAway("down"), PeerAway("down"), PeerAway("503"), True, False, AWAY]
 
     async def send() -> object:
         if isinstance(result := results.pop(0), Exception):
@@ -171,7 +171,7 @@ def test_more_rows_can_be_set_aside_than_a_query_may_have_parameters(engine: Eng
         assert connection.scalars(select(due).where(is_not_set_aside("test", due))).all() == [-1]
 
 
-@pytest.mark.parametrize("outage", [AWAY, SupportAway("down"), Unavailable("starting")], ids=repr)
+@pytest.mark.parametrize("outage", [AWAY, PeerAway("down"), Unavailable("starting")], ids=repr)
 def test_an_outage_is_no_fault_of_a_row(outage: Exception) -> None:
     with pytest.raises(type(outage)), setting_aside("test", "row"):
         raise outage
@@ -191,9 +191,9 @@ async def test_staff_learn_of_a_failed_row_for_a_day_and_the_log_has_no_personal
     await watch.read()
     assert not await is_reported(DAY)
     with capture_logs() as logs, setting_aside("billing.test", "row"):
-        raise SupportFailed("anna@demo.example")
+        raise PeerFailed("anna@demo.example")
     assert [(line["queue"], line["row"], line["kind"]) for line in logs] == [
-        ("billing.test", "row", "SupportFailed")
+        ("billing.test", "row", "PeerFailed")
     ]
     assert "anna" not in str(logs)
     assert [await is_reported(after_ms) for after_ms in (0, DAY - 1, 1)] == [True, True, False]

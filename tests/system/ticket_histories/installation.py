@@ -28,7 +28,7 @@ from services.support.tables import ticket_events
 from services.support.tickets.without_support import find_tickets_without_support, mark_without_support
 from shared.topics import TOPIC_OF
 from shared.web.api import add_portal_routes, new_api
-from shared.web.support_client import SupportClient
+from shared.web.peer_client import PeerClient
 from tests.cli.kit.commands import TOKEN, serve_api
 from tests.kit.databases import SetClock
 from tests.kit.stored_terms import store_terms
@@ -101,7 +101,7 @@ class TicketServices:
         support = build_support(engine, self.inbox.settings, TOKEN, clock, list, list)
         for name, api in {"status": status, "billing": billing, "support": support}.items():
             stack.enter_context(serve_api(api, name))
-        subjects = SupportClient(SUPPORT.url, lambda: TOKEN, "GARANT_BILLING_SUPPORT")
+        subjects = PeerClient(SUPPORT.url, lambda: TOKEN, "GARANT_BILLING_SUPPORT")
         sources = Sources(STATUS.url, lambda: TOKEN, subjects)
         billing.include_router(statement_routes(self.billing.engine, rules, sources, clock))
 

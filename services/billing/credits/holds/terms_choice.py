@@ -25,7 +25,7 @@ from services.billing.tables import counters, ledger_entries
 from shared.database import Clock, read_transaction, write_transaction
 from shared.database.outbox_restore import advance_counter, read_counter
 from shared.profile.reader import ASK_EVERY_S
-from shared.web.support_client import SupportAway, SupportClient
+from shared.web.peer_client import PeerAway, PeerClient
 
 _PAYMENTS_CHECKED = "built-in terms.checked"
 _TIMEOUT_S = 3.0
@@ -68,7 +68,7 @@ class TermsChoice:
     since its dump, and would approve them a second time.
     """
 
-    def __init__(self, engine: Engine, support: SupportClient, clock: Clock) -> None:
+    def __init__(self, engine: Engine, support: PeerClient, clock: Clock) -> None:
         self._engine, self._support, self._clock = engine, support, clock
         self._is_started = self._is_settled = False
 
@@ -88,7 +88,7 @@ class TermsChoice:
             if not accepted_terms(connection).is_promised(BUILT_IN_VERSION):
                 return
             is_kept_here = read_counter(connection, counters, KEEPS_BUILT_IN)
-        with suppress(SupportAway):
+        with suppress(PeerAway):
             if self._support.get(GET_SETUP, _TIMEOUT_S).keeps_built_in_terms:
                 with write_transaction(self._engine) as connection:
                     _keep(connection)

@@ -25,7 +25,7 @@ from services.billing.tables import counters, credit_reviews, ledger_entries, un
 from shared.database import Clock, insert_missing, read_transaction, write_transaction
 from shared.database.long_lists import MAX_IN_QUERY
 from shared.database.outbox_restore import advance_counter, read_counter
-from shared.web.support_client import Refusal, SupportAway, SupportClient
+from shared.web.peer_client import PeerAway, PeerClient, Refusal
 
 _HAS_MONITORS = "has untrusted monitors"
 """The name of a database counter that is set to 1 once the status service has reported an untrusted
@@ -54,7 +54,7 @@ class OutageCheck:
     failure. Otherwise `problem` is empty.
     """
 
-    def __init__(self, engine: Engine, status: SupportClient, clock: Clock) -> None:
+    def __init__(self, engine: Engine, status: PeerClient, clock: Clock) -> None:
         self._engine, self._status, self._clock = engine, status, clock
         self._has_monitors, self._is_away, self.problem = False, False, ""
 
@@ -112,7 +112,7 @@ class OutageCheck:
         try:
             async with asyncio.timeout(_TIMEOUT_S):
                 answer = await self._status.call(CHECK_CREDITS, body=body)
-        except (SupportAway, TimeoutError, ValueError) as error:  # ValueError: another server answered
+        except (PeerAway, TimeoutError, ValueError) as error:  # ValueError: another server answered
             self._is_away = True
             return [], str(error) or "status does not answer in time"
         self._is_away = False

@@ -20,7 +20,7 @@ from services.billing.subscriptions.usage.missing import list_missing_usage
 from services.billing.tables import customers
 from shared.calendar import day_start, local_date
 from shared.database import Clock, read_transaction
-from shared.web.support_client import SupportAway, SupportClient
+from shared.web.peer_client import PeerAway, PeerClient
 
 _DAY = timedelta(days=1)
 _STATUS_TIMEOUT_S = 15.0
@@ -28,7 +28,7 @@ _LAST_COMMIT_MS = 5 * MINUTE
 """How long after midnight a booking with the previous day's time may still be committed."""
 
 
-def roll_forward_routes(engine: Engine, status: SupportClient, clock: Clock) -> APIRouter:
+def roll_forward_routes(engine: Engine, status: PeerClient, clock: Clock) -> APIRouter:
     routes = APIRouter(tags=["credits"])
 
     @routes.get("/roll-forward", response_model=RollForward)
@@ -56,7 +56,7 @@ def roll_forward_routes(engine: Engine, status: SupportClient, clock: Clock) -> 
             names = dict(connection.execute(select(customers.c.account, customers.c.name)).all())
         try:
             expected, problem = status.get(LIST_EXPECTED_CREDITS, _STATUS_TIMEOUT_S), None
-        except SupportAway as away:
+        except PeerAway as away:
             expected, problem = [], str(away)
         rows += [
             RollForwardRow(

@@ -21,7 +21,7 @@ from services.billing.tables import iban_changes
 from shared.database import Clock, lock_name, read_transaction, write_transaction
 from shared.database.handover import keep_handing_over
 from shared.database.queues import list_set_aside, setting_aside
-from shared.web.support_client import Refusal, SupportAway, SupportClient
+from shared.web.peer_client import PeerAway, PeerClient, Refusal
 
 _QUEUE = "billing.iban-alerts"
 _CHECK_EVERY_S = 5.0
@@ -35,8 +35,8 @@ class IbanWatch:
         self,
         engine: Engine,
         rules: Callable[[], InvoicingRules],
-        support: SupportClient,
-        status: SupportClient,
+        support: PeerClient,
+        status: PeerClient,
         clock: Clock,
     ) -> None:
         self._engine, self._rules, self._clock = engine, rules, clock
@@ -48,7 +48,7 @@ class IbanWatch:
         await keep_handing_over(_QUEUE, self.check, beat, lambda: asyncio.sleep(_CHECK_EVERY_S))
 
     async def check(self) -> None:
-        """Records changed IBANs and sends the due alerts. Raises SupportAway if sending one fails."""
+        """Records changed IBANs and sends the due alerts. Raises PeerAway if sending one fails."""
         problems: dict[str, str] = {}
         for row in await asyncio.to_thread(self._find_due):
             for due, client, endpoint in self._receivers:
@@ -59,18 +59,18 @@ class IbanWatch:
                     with setting_aside(_QUEUE, key):
                         await self._send(row, client, endpoint)
                         await asyncio.to_thread(self._mark_sent, row.sequence, due)
-                except SupportAway as error:
+                except PeerAway as error:
                     problems[due] = str(error)
         if problems:
-            raise SupportAway("; ".join(problems.values()))
+            raise PeerAway("; ".join(problems.values()))
 
-    async def _send(self, row: Row[Any], client: SupportClient, endpoint: Endpoint[Any]) -> None:
+    async def _send(self, row: Row[Any], client: PeerClient, endpoint: Endpoint[Any]) -> None:
         id = sha256(f"iban {row.sequence} {row.at}".encode()).hexdigest()[:20]
         alert = StaffAlert(
             alert=id, at=row.at, zone=self._rules().zone, about=IbanChanged.model_validate(row)
         )
         if isinstance(await client.call(endpoint, body=alert.model_dump(mode="json")), Refusal):
-            raise SupportAway("the alert was refused; run the same release of all services")
+            raise PeerAway("the alert was refused; run the same release of all services")
 
     def _find_due(self) -> Sequence[Row[Any]]:
         rules, c = self._rules(), iban_changes.c

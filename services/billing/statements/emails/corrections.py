@@ -31,14 +31,14 @@ from shared.calendar import next_month
 from shared.database import Clock, insert_missing, read_transaction, write_transaction
 from shared.database.queues import select_due
 from shared.terms.credit_periods import credit_day
-from shared.web.support_client import Refusal, SupportClient
+from shared.web.peer_client import PeerClient, Refusal
 
 
 async def check_account(
     engine: Engine, account: str, rules: InvoicingRules, sources: Sources, clock: Clock
 ) -> None:
     """Checks whether a queued account's sent statements are outdated. If its data changed recently (the quiet
-    period), the check is postponed. Raises SupportAway or Unavailable if a service cannot supply its data."""
+    period), the check is postponed. Raises PeerAway or Unavailable if a service cannot supply its data."""
     now = clock()
     if (check := await asyncio.to_thread(_take, engine, account, rules.quiet_minutes, now)) is None:
         return
@@ -73,7 +73,7 @@ def _take(engine: Engine, account: str, quiet_minutes: int, now: Instant) -> Row
         return check if is_ours and not quiet else None
 
 
-async def _adopt_from_outbox(engine: Engine, support: SupportClient, account: str) -> None:
+async def _adopt_from_outbox(engine: Engine, support: PeerClient, account: str) -> None:
     """Records the statements that support has sent but billing does not know, because they were sent before
     an upgrade or lost in a restore. Their content is unknown, so the first check treats them as up to
     date."""

@@ -46,7 +46,7 @@ from shared.requests.support.customer_emails import (
     Tax,
 )
 from shared.terms.credit_periods import credit_day, period_dates
-from shared.web.support_client import SupportClient
+from shared.web.peer_client import PeerClient
 
 _c = credit_queue.c
 
@@ -55,13 +55,13 @@ async def send_next_credits(
     engine: Engine,
     account: str,
     zone: str,
-    support: SupportClient,
+    support: PeerClient,
     clock: Clock,
     quiet_minutes: int,
     tax: Tax,
 ) -> None:
     """Hands the account's next credit email to the support service, unless its credits must wait for a usage
-    fee or a quiet period. Raises SupportAway."""
+    fee or a quiet period. Raises PeerAway."""
     rows = await asyncio.to_thread(_take_next, engine, account, clock())
     if not rows:
         return

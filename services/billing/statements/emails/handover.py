@@ -12,7 +12,7 @@ from garant.client.endpoint import Endpoint
 from garant.client.support.notifications import QueuedEmails
 from garant.time import MINUTE
 from services.billing.tables import subscription_events
-from shared.web.support_client import Refusal, SupportAway, SupportClient
+from shared.web.peer_client import PeerAway, PeerClient, Refusal
 
 log = structlog.get_logger()
 
@@ -21,12 +21,12 @@ ATTEMPT_MS = 5 * MINUTE
 this time, and other emails are sent meanwhile."""
 
 
-class OutboxBusy(SupportAway):
+class OutboxBusy(PeerAway):
     """The support service accepts no more emails until the mail relay has caught up."""
 
 
-async def hand_over(support: SupportClient, path: str, account: str, email: BaseModel) -> bool:
-    """Posts an email to the support service. Returns False if it is refused for good. Raises SupportAway."""
+async def hand_over(support: PeerClient, path: str, account: str, email: BaseModel) -> bool:
+    """Posts an email to the support service. Returns False if it is refused for good. Raises PeerAway."""
     answer = await support.call(Endpoint("POST", path, QueuedEmails), body=email.model_dump(mode="json"))
     if isinstance(answer, Refusal):
         log.error("billing.customer-email.refused", path=path, account=account, status=answer.status)

@@ -32,7 +32,7 @@ from services.billing.tables import credit_queue, statement_checks, statement_qu
 from shared.database import Clock, read_transaction
 from shared.database.queues import is_not_set_aside, run_queue, select_due, setting_aside
 from shared.requests.support.customer_emails import Tax
-from shared.web.support_client import SupportAway
+from shared.web.peer_client import PeerAway
 
 log = structlog.get_logger()
 
@@ -80,7 +80,7 @@ async def send_due_emails(
         try:
             if not await _send_next(engine, rules, sources, clock, tax):
                 return False
-        except (SupportAway, StatusAway) as error:
+        except (PeerAway, StatusAway) as error:
             say = log.info if isinstance(error, OutboxBusy) else log.warning
             say("billing.customer-emails.waiting", reason=str(error))
             return False

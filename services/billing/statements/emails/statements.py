@@ -44,7 +44,7 @@ from shared.calendar import day_start, local_date, month_of, next_month
 from shared.database import Clock, read_transaction, write_transaction
 from shared.database.queues import select_due
 from shared.requests.support.customer_emails import StatementCorrection, StatementEmail
-from shared.web.support_client import Refusal, SupportClient
+from shared.web.peer_client import PeerClient, Refusal
 
 log = structlog.get_logger()
 
@@ -82,7 +82,7 @@ def queue_ended_months(engine: Engine, zone: str, now: int) -> None:
 async def send_next_statement(
     engine: Engine, account: str, rules: InvoicingRules, sources: Sources, clock: Clock
 ) -> None:
-    """Hands the account's next due statement to the support service, or postpones it. Raises SupportAway and
+    """Hands the account's next due statement to the support service, or postpones it. Raises PeerAway and
     Unavailable."""
     if (month := await asyncio.to_thread(_take_next, engine, account, rules.quiet_minutes, clock())) is None:
         return
@@ -106,7 +106,7 @@ async def gather_final_statement(
     return statement
 
 
-async def send_correction(support: SupportClient, statement: Statement, sent: Row[Any]) -> str | None:
+async def send_correction(support: PeerClient, statement: Statement, sent: Row[Any]) -> str | None:
     """Hands `statement` to the support service, to correct the statement recorded in the row `sent`. Returns
     None on success, or else the problem: "refused" or "no-recipient"."""
     languages = await _fetch_languages(support, statement.account)
@@ -191,7 +191,7 @@ def _was_customer(connection: Connection, known: AccountMonths, month: date) -> 
     )
 
 
-async def _fetch_languages(support: SupportClient, account: str) -> list[Language]:
+async def _fetch_languages(support: PeerClient, account: str) -> list[Language]:
     """Returns the languages of the account's contacts who receive the statement."""
     contacts = await support.call(LIST_CONTACTS, account=account)
     if isinstance(contacts, Refusal):  # no contact can have such an account

@@ -19,7 +19,7 @@ from shared.conditions.declarations import Finding
 from shared.database import read_transaction
 from shared.locations.monitors import without_monitors
 from shared.terms.holidays import find_last_holiday, need_more_holidays
-from shared.web.support_client import SupportAway, SupportClient
+from shared.web.peer_client import PeerAway, PeerClient
 
 _RESULTS_LATE_MS = 2 * MINUTE
 _DELIVERY_LATE_MS = 15 * MINUTE
@@ -80,13 +80,13 @@ def _check_webhooks(connection: Connection, now: int) -> Iterator[tuple[Row[Any]
             yield hook, hook.stopped or connection.scalar(failed.order_by(c.created_at).limit(1)) or ""
 
 
-def would_nobody_be_told(engine: Engine, support: SupportClient, now: int, last_known: bool = False) -> bool:
+def would_nobody_be_told(engine: Engine, support: PeerClient, now: int, last_known: bool = False) -> bool:
     """Whether an alert would reach nobody, because no chat webhook works and no email recipient is set.
     Returns `last_known` if no chat works and the support service does not answer. Raises DBAPIError."""
     with read_transaction(engine) as connection:
         if any(one.format != "json" and not why for one, why in _check_webhooks(connection, now)):
             return False
     # An unreachable support service is a separate condition, and alerts wait until it is back.
-    with suppress(SupportAway):
+    with suppress(PeerAway):
         return support.get(GET_SETUP, _SUPPORT_TIMEOUT_S).alert_recipients == []
     return last_known

@@ -30,7 +30,7 @@ from shared.conditions.declarations import Finding
 from shared.conditions.watch import ConditionWatch
 from shared.database import Clock, write_transaction
 from shared.web.api import Check
-from shared.web.support_client import SupportClient
+from shared.web.peer_client import PeerClient
 
 log = structlog.get_logger()
 
@@ -47,7 +47,7 @@ class ConditionRounds:
         self,
         settings: StatusSettings,
         engine: Engine,
-        support: SupportClient,
+        support: PeerClient,
         projection: PageProjection,
         results: LatestResults,
         locations: LocationViews,

@@ -27,7 +27,7 @@ from shared.database import Clock, read_transaction
 from shared.requests.status.fields import InstantText
 from shared.requests.support.status_notifications import MAX_ACCOUNTS
 from shared.web.api import AnyId
-from shared.web.support_client import Refusal, SupportAway, SupportClient
+from shared.web.peer_client import PeerAway, PeerClient, Refusal
 
 _PATIENCE_S = 5.0  # staff wait for the form, in the middle of an outage
 _Ids = Annotated[list[AnyId], Query(default_factory=list, max_length=1_000)]
@@ -37,7 +37,7 @@ def audience_routes(
     engine: Engine,
     page: Callable[[], PageConfig],
     replica: JournalReplica,
-    support: SupportClient,
+    support: PeerClient,
     clock: Clock,
 ) -> APIRouter:
     routes = APIRouter(tags=["incidents"])
@@ -93,7 +93,7 @@ def audience_routes(
             audience.customers = len(accounts)
         if not with_contacts:
             return audience
-        with suppress(SupportAway, TimeoutError):
+        with suppress(PeerAway, TimeoutError):
             async with asyncio.timeout(_PATIENCE_S):
                 await _add_contacts(audience, support, accounts, {address.lower() for address in addresses})
         return audience
@@ -122,7 +122,7 @@ def _read_public(engine: Engine, components: Sequence[str]) -> tuple[set[str], i
 
 
 async def _add_contacts(
-    audience: Audience, support: SupportClient, accounts: Sequence[str], subscribed: set[str]
+    audience: Audience, support: PeerClient, accounts: Sequence[str], subscribed: set[str]
 ) -> None:
     """Adds the support service's data on contacts to `audience`. Support is asked even if there are no
     `accounts`, to learn whether it has a mail server."""

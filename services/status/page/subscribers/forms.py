@@ -46,7 +46,7 @@ from services.status.page.subscribers.subscriptions import (
 )
 from shared.database import Clock, read_transaction, write_transaction
 from shared.requests.support.status_notifications import OPT_OUT_TOKEN
-from shared.web.support_client import Refusal, SupportAway, SupportClient
+from shared.web.peer_client import PeerAway, PeerClient, Refusal
 
 log = structlog.get_logger()
 
@@ -87,7 +87,7 @@ def build_forms(
     site: Callable[[], Site | None],
     clock: Clock,
     limits: Limits = LIMITS,
-    support: SupportClient | None = None,
+    support: PeerClient | None = None,
 ) -> ASGIApp:
     """Builds the application for `FORM_PREFIXES` and `POST /{language}/subscribe/`. `site` returns the latest
     page. If that has no `url`, nobody can subscribe, because the links in emails would lead nowhere. Opt-outs
@@ -187,7 +187,7 @@ def build_forms(
     async def away(request: Request, error: Exception) -> Response:
         # The database's message is not logged, because it may quote an email address.
         log.warning(
-            "status.forms.away", reason=str(error) if isinstance(error, SupportAway) else type(error).__name__
+            "status.forms.away", reason=str(error) if isinstance(error, PeerAway) else type(error).__name__
         )
         return answer(request, "failed", 503)
 
@@ -207,7 +207,7 @@ def build_forms(
             ("POST", "unsubscribe/{token}", end_subscription),
         )
     ]
-    errors = {404: not_found, 405: not_found, TooManyRequests: too_many, DBAPIError: away, SupportAway: away}
+    errors = {404: not_found, 405: not_found, TooManyRequests: too_many, DBAPIError: away, PeerAway: away}
     return Starlette(routes=routes, exception_handlers=errors)
 
 

@@ -57,7 +57,7 @@ from shared.database.queues import (
     setting_aside,
 )
 from shared.runtime.failpoints import failpoint
-from shared.web.support_client import Refusal, SupportAway, SupportClient
+from shared.web.peer_client import PeerAway, PeerClient, Refusal
 
 log = structlog.get_logger()
 
@@ -86,7 +86,7 @@ class QueuedNotification(NamedTuple):
 
 async def deliver_notifications(
     engine: Engine,
-    support: SupportClient,
+    support: PeerClient,
     clock: Clock,
     beat: Callable[[], None],
 ) -> None:
@@ -107,7 +107,7 @@ async def deliver_notifications(
         await keep_handing_over(_QUEUE, send, beat, rest, _RETRY_S, metrics.SUPPORT_AWAY.set)
 
 
-async def follow_opt_outs(engine: Engine, support: SupportClient, clock: Clock) -> None:
+async def follow_opt_outs(engine: Engine, support: PeerClient, clock: Clock) -> None:
     """Unsubscribes the contacts who have opted out at the support service. It does nothing if support is
     unreachable, which is safe because support itself sends those contacts nothing."""
 
@@ -115,13 +115,13 @@ async def follow_opt_outs(engine: Engine, support: SupportClient, clock: Clock) 
         with write_transaction(engine) as connection:
             apply_opt_outs(connection, opt_outs, clock())
 
-    with suppress(SupportAway):
+    with suppress(PeerAway):
         if (answer := await support.call(LIST_OPT_OUTS)) and not isinstance(answer, Refusal):
             await asyncio.to_thread(apply, {one.address: one.at for one in answer})
 
 
 async def deliver_customer_posts(
-    engine: Engine, support: SupportClient, replica: JournalReplica, beat: Callable[[], None]
+    engine: Engine, support: PeerClient, replica: JournalReplica, beat: Callable[[], None]
 ) -> None:
     """Like `deliver_notifications`, for posts to customers. The two loops do not block each other."""
     send = _CustomerDelivery(engine, support, replica).send
@@ -133,13 +133,13 @@ async def deliver_customer_posts(
 class _CustomerDelivery:
     """Sends the queued posts for customers to support in order, a few accounts at a time."""
 
-    def __init__(self, engine: Engine, support: SupportClient, replica: JournalReplica) -> None:
+    def __init__(self, engine: Engine, support: PeerClient, replica: JournalReplica) -> None:
         self._engine, self._support, self._replica = engine, support, replica
         self._id, self._customers = "", dict[str, set[str]]()
 
     async def send(self) -> bool:
         """Sends the oldest post to its next batch of accounts. Returns False if no post is queued or its
-        customers cannot be looked up yet. Raises SupportAway."""
+        customers cannot be looked up yet. Raises PeerAway."""
         if (row := await asyncio.to_thread(self._read_first)) is None:
             return False
         with setting_aside(_POSTS_QUEUE, row.id):
@@ -251,9 +251,9 @@ def _delete_unconfirmed(engine: Engine, clock: Clock) -> None:
         metrics.SUBSCRIBERS.set(connection.execute(number).scalar_one())
 
 
-async def _deliver_due(engine: Engine, support: SupportClient, clock: Clock) -> int:
+async def _deliver_due(engine: Engine, support: PeerClient, clock: Clock) -> int:
     """Sends a batch of due notifications to support, up/down changes last, and returns how many there were.
-    Raises SupportAway."""
+    Raises PeerAway."""
     due = await asyncio.to_thread(_read_due, engine, clock())
     if emails := [one for one in due if one.purpose != "erase"]:
         bodies = [one.email for one in emails if one.email is not None]
@@ -304,7 +304,7 @@ def _find_address(
     return None if row is None else (row.address, row.unsubscribe_token)
 
 
-async def _hand_over(support: SupportClient, emails: Sequence[dict[str, Any]]) -> dict[str, str]:
+async def _hand_over(support: PeerClient, emails: Sequence[dict[str, Any]]) -> dict[str, str]:
     """Sends emails to support. Maps each id to the state that support reports, to "refused: REASON", or
     to `_FAILED`."""
     states: dict[str, str] = {}
@@ -323,14 +323,14 @@ async def _hand_over(support: SupportClient, emails: Sequence[dict[str, Any]]) -
 
 
 async def _send_batch[Answer, Item](
-    support: SupportClient,
+    support: PeerClient,
     endpoint: Endpoint[Answer],
     items: Sequence[Item],
     write_body: Callable[[Sequence[Item]], object],
 ) -> AsyncIterator[tuple[Item, Answer | Refusal | Exception]]:
     """Sends `items` in one request, and yields (first item, answer). If support refuses it (an invalid item,
     or too large a request) or it fails unexpectedly, sends each item alone and yields (item, answer or
-    error) for each. Raises SupportAway."""
+    error) for each. Raises PeerAway."""
 
     async def call(batch: Sequence[Item]) -> Answer | Refusal | Exception:
         try:

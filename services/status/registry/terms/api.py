@@ -37,14 +37,14 @@ from shared.terms.drafts.traps import find_date_traps, find_traps
 from shared.terms.versions import TermsVersion, TermsVersions
 from shared.topics import TERMS_EVENTS
 from shared.web.api import IdempotencyKey
-from shared.web.support_client import SupportAway, SupportClient
+from shared.web.peer_client import PeerAway, PeerClient
 
 _VERDICT_TURNS = 100
 """How many polls (2 s in all) to wait for the journal's verdict. Without the SLA service it never comes."""
 
 
 def terms_routes(
-    engine: Engine, projection: PageProjection, events: EventPublisher, support: SupportClient, clock: Clock
+    engine: Engine, projection: PageProjection, events: EventPublisher, support: PeerClient, clock: Clock
 ) -> APIRouter:
     """Builds the routes for the terms. They are async, as only the event loop may read the projection."""
     routes = APIRouter(tags=["terms"])
@@ -74,7 +74,7 @@ def terms_routes(
     async def ask_support(endpoint: Endpoint[Any]) -> Any:
         try:
             return await support.call(endpoint)
-        except SupportAway as error:
+        except PeerAway as error:
             raise Unavailable(
                 f"Support stores whether you keep the built-in terms, but {error}. Nothing was published."
             ) from None

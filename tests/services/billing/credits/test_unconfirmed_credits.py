@@ -8,7 +8,7 @@ from fastapi import APIRouter
 from garant.client import STATUS
 from services.billing.credits.holds.store import store_closed_months
 from services.billing.credits.holds.unconfirmed import OutageCheck
-from shared.web.support_client import SupportClient
+from shared.web.peer_client import PeerClient
 from tests.kit.waiting import until
 from tests.services.billing.kit.basics import ON_BOTH, credit
 from tests.services.billing.kit.credits_only import approved
@@ -32,7 +32,7 @@ def answer():
 
 
 def new_check(billing, path=""):
-    status = SupportClient(STATUS.url + path, lambda: "token", "GARANT_BILLING_STATUS", "status")
+    status = PeerClient(STATUS.url + path, lambda: "token", "GARANT_BILLING_STATUS", "status")
     return OutageCheck(billing.engine, status, billing.clock)
 
 

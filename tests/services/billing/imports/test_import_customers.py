@@ -15,7 +15,7 @@ from services.billing.restore.invoices import hold_subscription
 from services.billing.tables import contact_handovers
 from shared.database import write_transaction
 from shared.imports.customers.run_import import PreviewOutdated
-from shared.web.support_client import SupportClient
+from shared.web.peer_client import PeerClient
 from tests.cli.kit.commands import TOKEN, garant, garant_json, run
 from tests.services.billing.kit.basics import ON_BOTH
 from tests.services.billing.kit.customer_imports import ADDRESS, MUSTER, SERVICES, SOLD, codes, open_vendor
@@ -249,7 +249,7 @@ async def test_billing_completes_rows_whose_contacts_did_not_reach_support(vendo
     except SystemExit:
         pass
     assert (list(subscriptions()), contacts()) == (["S-1"], [])
-    billing, support = vendor.billing, SupportClient(SUPPORT.url, lambda: TOKEN, "GARANT_BILLING_SUPPORT")
+    billing, support = vendor.billing, PeerClient(SUPPORT.url, lambda: TOKEN, "GARANT_BILLING_SUPPORT")
     billing.clock.now += MINUTE
     assert await hand_over_next(billing.engine, support, billing.clock)
     assert not await hand_over_next(billing.engine, support, billing.clock)
@@ -288,7 +288,7 @@ def test_a_quota_for_another_currency_is_asked_about_only_with_a_new_price(vendo
 
 
 async def test_contacts_that_fail_unexpectedly_are_kept_and_hold_up_no_others(vendor):
-    billing, support = vendor.billing, SupportClient(SUPPORT.url, lambda: TOKEN, "GARANT_BILLING_SUPPORT")
+    billing, support = vendor.billing, PeerClient(SUPPORT.url, lambda: TOKEN, "GARANT_BILLING_SUPPORT")
     with billing.engine.begin() as connection:
         connection.execute(contact_handovers.insert().values(handover="bad", contacts="{", queued_at=0))
         queue_handover(connection, [], billing.clock)

@@ -41,7 +41,7 @@ from services.support.notifications import api as support_api
 from services.support.tables import outgoing_emails
 from shared.database import write_transaction
 from shared.user_input.yaml_text import ConfigurationInvalid
-from shared.web.support_client import SupportAway, SupportClient
+from shared.web.peer_client import PeerAway, PeerClient
 from tests.kit.broken_steps import break_for, retry_set_aside
 from tests.kit.logos import BRAND
 from tests.services.billing.kit.basics import CREDIT, DEFAULT_RULES, RULES, Billing, credit, month_closed
@@ -357,14 +357,14 @@ async def test_support_emails_each_invoice_once(
     put(billing, email="billing@muster.example", language="fr")
     billing.start()
     billing.issue("2025-01-01", rules)
-    away = SupportClient(f"http://127.0.0.1:{free_port()}", lambda: TOKEN, "GARANT_BILLING_SUPPORT")
-    with pytest.raises(SupportAway, match="GARANT_BILLING_SUPPORT_URL"):
+    away = PeerClient(f"http://127.0.0.1:{free_port()}", lambda: TOKEN, "GARANT_BILLING_SUPPORT")
+    with pytest.raises(PeerAway, match="GARANT_BILLING_SUPPORT_URL"):
         await send_next(billing.engine, away)
     with (
         support_database("sqlite", support_folder) as support,
         serve_api(support, billing.clock) as url,
     ):
-        client = SupportClient(url, lambda: TOKEN, "GARANT_BILLING_SUPPORT")
+        client = PeerClient(url, lambda: TOKEN, "GARANT_BILLING_SUPPORT")
         assert await send_next(billing.engine, client)
         assert not await send_next(billing.engine, client)
         (email,) = rows(support, outgoing_emails)
@@ -388,8 +388,8 @@ async def test_an_invoice_that_cannot_be_printed_holds_up_no_other_email(
     for subscription in ("契約-1", "S-1"):
         billing.start(subscription)
         billing.issue("2025-01-01", rules)
-    away = SupportClient(f"http://127.0.0.1:{free_port()}", lambda: TOKEN, "GARANT_BILLING_SUPPORT")
-    with pytest.raises(SupportAway):
+    away = PeerClient(f"http://127.0.0.1:{free_port()}", lambda: TOKEN, "GARANT_BILLING_SUPPORT")
+    with pytest.raises(PeerAway):
         await send_next(billing.engine, away)
     invoices = billing.read(list_invoices)
     assert [one.email_problem for one in invoices] == ["no-pdf", None]
@@ -413,10 +413,10 @@ async def test_a_customer_who_is_forgotten_while_the_email_is_written_does_not_g
         support_database("sqlite", tmp_path_factory.mktemp("support")) as support,
         serve_api(support, billing.clock) as url,
     ):
-        client = SupportClient(url, token_once_forgotten, "GARANT_BILLING_SUPPORT")
+        client = PeerClient(url, token_once_forgotten, "GARANT_BILLING_SUPPORT")
         assert await send_next(billing.engine, client)
-        away = SupportClient(f"http://127.0.0.1:{free_port()}", lambda: TOKEN, "GARANT_BILLING_SUPPORT")
-        with pytest.raises(SupportAway):  # it is erased there as soon as support answers again
+        away = PeerClient(f"http://127.0.0.1:{free_port()}", lambda: TOKEN, "GARANT_BILLING_SUPPORT")
+        with pytest.raises(PeerAway):  # it is erased there as soon as support answers again
             await send_next(billing.engine, away)
         assert await send_next(billing.engine, client)
         assert not await send_next(billing.engine, client)
@@ -461,7 +461,7 @@ async def test_an_email_that_fails_unexpectedly_is_listed_or_retried_and_holds_u
         serve_api(support, billing.clock) as url,
     ):
         for numbers in (["3"], ["2", "3"]):
-            while await send_next(billing.engine, SupportClient(url, lambda: TOKEN, "")):
+            while await send_next(billing.engine, PeerClient(url, lambda: TOKEN, "")):
                 pass
             assert sorted(row.id[-1] for row in rows(support, outgoing_emails)) == numbers
             monkeypatch.undo()

@@ -14,7 +14,7 @@ from services.support.mail.sending.due_emails import record_result, select_due_e
 from services.support.mail.sending.record_bounce import record_bounce
 from services.support.mail.sending.smtp_client import Accepted
 from shared.database import write_transaction
-from shared.web.support_client import SupportClient
+from shared.web.peer_client import PeerClient
 from tests.services.billing.kit.basics import RULES
 from tests.services.billing.kit.invoice_documents import put
 from tests.services.billing.kit.invoice_kinds import SELLER
@@ -28,7 +28,7 @@ class Post:
 
     def __init__(self, billing, rules, support, url):
         self.billing, self.rules, self.support = billing, rules, support
-        self.client = SupportClient(url, lambda: TOKEN, "GARANT_BILLING_SUPPORT")
+        self.client = PeerClient(url, lambda: TOKEN, "GARANT_BILLING_SUPPORT")
 
     async def exchange(self):
         while await send_next(self.billing.engine, self.client):

@@ -21,7 +21,7 @@ from services.billing.subscriptions.store import record_event
 from shared.database import write_transaction
 from shared.security.signatures import sign
 from shared.web.api import new_api
-from shared.web.support_client import SupportClient
+from shared.web.peer_client import PeerClient
 from tests.cli.kit import commands
 from tests.services.billing.kit.basics import DEFAULT_RULES
 from tests.services.sla.kit.story import Story, instant
@@ -38,7 +38,7 @@ class Services:
         self.billing, self.replica, self.support, self.support_http = billing, replica, support, support_http
         self.urls = {"status_url": status_url, "support_url": support_url}
         self.story, self._consumed = Story(), 0
-        client = SupportClient(support_url, lambda: TOKEN, "GARANT_BILLING_SUPPORT")
+        client = PeerClient(support_url, lambda: TOKEN, "GARANT_BILLING_SUPPORT")
         self.sources = Sources(status_url, lambda: "any", client)
         self.http = self.client()
         self.at("2026-11-01 00:00")

@@ -14,7 +14,7 @@ from services.billing.credits.holds.store import review_built_in_credits
 from services.billing.credits.holds.terms_choice import TermsChoice, keep_terms_if_paid
 from services.support.api import build_api
 from services.support.settings import SupportSettings
-from shared.web.support_client import SupportClient
+from shared.web.peer_client import PeerClient
 from tests.cli.kit.commands import TOKEN, serve_api
 from tests.kit.chosen_terms import forget_choice
 from tests.kit.stored_terms import store_terms
@@ -50,7 +50,7 @@ def choice(billing, tmp_path, clean_environment):
         support_database("sqlite", tmp_path) as support,
         serve_api(build_api(support, SupportSettings(), TOKEN, billing.clock, list, list), "support"),
     ):
-        yield TermsChoice(billing.engine, SupportClient(SUPPORT.url, lambda: TOKEN, ""), billing.clock)
+        yield TermsChoice(billing.engine, PeerClient(SUPPORT.url, lambda: TOKEN, ""), billing.clock)
 
 
 def start(billing, choice, credits_only=False):

@@ -18,7 +18,7 @@ from services.billing.statements.sources import Sources
 from services.billing.statements.statement import Statement
 from services.billing.statements.wording import statement_locale
 from services.billing.tables import BRANDS
-from shared.web.support_client import SupportClient
+from shared.web.peer_client import PeerClient
 from tests.cli.kit.commands import garant, refusal, run, serve_api
 from tests.services.audit.kit.signed_files import check, evidence
 from tests.services.billing.kit.basics import DEFAULT_RULES, credit
@@ -166,7 +166,7 @@ def test_it_needs_status_and_says_when_it_goes_without_support(services):
     services.story.record(opened("2026-11-02 10:00"))
     close_november(services)
     with closed_port() as nowhere:
-        away = SupportClient(nowhere, lambda: "any", "GARANT_BILLING_SUPPORT")
+        away = PeerClient(nowhere, lambda: "any", "GARANT_BILLING_SUPPORT")
         answer = services.client(sources=Sources(nowhere, lambda: "any", away)).get(NOVEMBER)
         services.sources.support = away
         assert "subjects of tickets were not available" in read(services.http)

@@ -13,7 +13,7 @@ from services.support.api import build_api as build_support_api
 from services.support.settings import SupportSettings
 from shared.database import wall_clock
 from shared.terms.drafts.shapes import shape_terms
-from shared.web.support_client import SupportClient
+from shared.web.peer_client import PeerClient
 from tests.cli.kit.commands import TOKEN, garant, serve_api
 from tests.kit.stored_terms import store_terms
 from tests.services.billing.kit.basics import DEFAULT_RULES, billing_database
@@ -57,7 +57,7 @@ def console(tmp_path, clean_environment, request):
         serve_api(build_support_api(support, SupportSettings(), TOKEN, wall_clock, list, list), "support"),
         serve_terms(tmp_path),
     ):
-        copy = partial(BRANDS.copy, billing, SupportClient(SUPPORT.url, lambda: TOKEN, ""))
+        copy = partial(BRANDS.copy, billing, PeerClient(SUPPORT.url, lambda: TOKEN, ""))
         api = build_api(billing, rules, TOKEN, wall_clock, list, list, copy_profile=copy)
         with serve_api(api, "billing"):
             store_terms(billing, shape_terms("simple"))

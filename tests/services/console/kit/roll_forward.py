@@ -11,7 +11,7 @@ from garant.client import BILLING
 from services.audit.figures.expected_api import expected_credit_routes
 from services.billing.credits.roll_forward.api import roll_forward_routes
 from services.billing.customers.api import customer_routes
-from shared.web.support_client import SupportClient
+from shared.web.peer_client import PeerClient
 from tests.kit.databases import SetClock
 from tests.services.audit.kit.reported_story import Reported
 from tests.services.audit.kit.reports import NAME
@@ -32,7 +32,7 @@ def it(tmp_path):
         billing.book(credit("1250.50", period="2026-10"))
         billing.settle("S-1/uptime/2026-10", "50.00")
         clock.now = instant("2026-12-01 01:00")
-        status = SupportClient("", lambda: "x" * 32, "GARANT_BILLING_STATUS", "status")
+        status = PeerClient("", lambda: "x" * 32, "GARANT_BILLING_STATUS", "status")
         with serve_status(
             expected_credit_routes(reported.replica, clock),
             roll_forward_routes(engine, status, clock),

@@ -16,7 +16,7 @@ from services.billing.tables import BRANDS
 from services.support.api import build_api as build_support_api
 from services.support.settings import SupportSettings
 from shared.database import wall_clock
-from shared.web.support_client import SupportClient
+from shared.web.peer_client import PeerClient
 from tests.cli.kit.commands import TOKEN, serve_api
 from tests.services.billing.kit.basics import DEFAULT_RULES, billing_database
 from tests.services.support.kit.basics import support_database
@@ -52,7 +52,7 @@ def databases(tmp_path, clean_environment):
         serve_api(build_support_api(support, SupportSettings(), TOKEN, wall_clock, list, list), "support"),
         serve_terms(tmp_path),
     ):
-        copy = partial(BRANDS.copy, billing, SupportClient(SUPPORT.url, lambda: TOKEN, ""))
+        copy = partial(BRANDS.copy, billing, PeerClient(SUPPORT.url, lambda: TOKEN, ""))
         with serve_api(
             build_api(billing, DEFAULT_RULES, TOKEN, wall_clock, list, list, copy_profile=copy), "billing"
         ):

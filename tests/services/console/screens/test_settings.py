@@ -16,7 +16,7 @@ from services.status.tables import BRANDS
 from services.support.api import build_api
 from services.support.settings import SupportSettings
 from shared.database import read_transaction
-from shared.web.support_client import SupportClient
+from shared.web.peer_client import PeerClient
 from tests.cli.kit.commands import TOKEN, serve_api
 from tests.kit.databases import migrated_database
 from tests.kit.logos import BRAND, draw_logo, save
@@ -77,7 +77,7 @@ async def test_the_brand_reaches_portal_and_status_and_outlasts_support(console,
     assert portal.get(files[1]).content == console.get("/settings/logo").content
     for url in (SUPPORT.url, SUPPORT.url, nowhere):
         asked = asyncio.Event()
-        task = asyncio.create_task(BRANDS.follow(status, SupportClient(url, lambda: TOKEN, ""), asked.set))
+        task = asyncio.create_task(BRANDS.follow(status, PeerClient(url, lambda: TOKEN, ""), asked.set))
         await asked.wait()
         task.cancel()
     with read_transaction(status) as connection:

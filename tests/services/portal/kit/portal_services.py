@@ -43,7 +43,7 @@ from shared.database import write_transaction
 from shared.settings import KafkaSettings
 from shared.topics import CREDITS, JOURNAL
 from shared.web.api import add_portal_routes, new_api
-from shared.web.support_client import SupportClient
+from shared.web.peer_client import PeerClient
 from tests.cli.kit.commands import TOKEN, serve_api
 from tests.kit.databases import SetClock, migrated_database
 from tests.kit.ordered_producer import ordered_producer
@@ -210,7 +210,7 @@ def portal_services(folder, target_names=None, story=None, **support_settings):
         for name, api in apis.items():
             stack.enter_context(serve_api(api, name))
         sources = Sources(
-            STATUS.url, lambda: TOKEN, SupportClient(SUPPORT.url, lambda: TOKEN, "GARANT_BILLING_SUPPORT")
+            STATUS.url, lambda: TOKEN, PeerClient(SUPPORT.url, lambda: TOKEN, "GARANT_BILLING_SUPPORT")
         )
         add_portal_routes(apis["billing"], statement_routes(billing.engine, rules, sources, clock))
         _fill_billing(billing, story, rules)

@@ -14,7 +14,7 @@ from services.support.mail.sending.smtp_client import Accepted, Refused
 from services.support.settings import SupportSettings
 from shared.database import write_transaction
 from shared.web.api import new_api
-from shared.web.support_client import SupportClient
+from shared.web.peer_client import PeerClient
 from tests.cli.kit.commands import garant, garant_json, refusal, serve_api
 from tests.kit.databases import SetClock
 from tests.services.support.kit import basics as desk
@@ -38,7 +38,7 @@ def test_an_alert_counts_as_sent_only_once_the_relay_has_accepted_it(engine, dat
         desk.support_database(database, tmp_path) as support,
         desk.serve_api(support, clock, SupportSettings(staff="a@x.example,b@x.example")) as url,
     ):
-        client, api = SupportClient(url, lambda: tokens[-1], "X"), new_api("status")
+        client, api = PeerClient(url, lambda: tokens[-1], "X"), new_api("status")
         api.include_router(alert_routes(engine, lambda: "UTC", "", clock, client))
         with serve_api(api, "status"):
             assert "reached nobody yet" in refusal("alert test")

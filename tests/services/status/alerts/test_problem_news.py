@@ -29,7 +29,7 @@ from shared.conditions.declarations import group_findings, read_declarations
 from shared.database import write_transaction
 from shared.locations.heard import HeardLocations
 from shared.settings import KafkaSettings, SettingsInvalid
-from shared.web.support_client import SupportClient
+from shared.web.peer_client import PeerClient
 from tests.kit.databases import migrated_database
 from tests.services.status.kit.basics import clock as new_clock
 from tests.services.status.kit.basics import rows
@@ -154,7 +154,7 @@ def test_whether_anybody_would_be_told(rounds, tmp_path, settings, hook, is_sile
         desk.serve_api(support, rounds.clock, SupportSettings(**settings)) as url,
     ):
         assert (
-            would_nobody_be_told(rounds.engine, SupportClient(url, lambda: desk.TOKEN, ""), rounds.clock())
+            would_nobody_be_told(rounds.engine, PeerClient(url, lambda: desk.TOKEN, ""), rounds.clock())
             == is_silent
         )
 
@@ -170,7 +170,7 @@ def test_a_support_that_does_not_answer_changes_nothing_about_who_would_be_told(
         return "nobody_alerted" in {one.name for one in asyncio.run(watch.read())}
 
     with desk.support_database("sqlite", tmp_path) as engine, desk.serve_api(engine, clock, settings) as url:
-        support = SupportClient(url, lambda: token, "")
+        support = PeerClient(url, lambda: token, "")
         parts = (rounds.engine, support, projection, results, locations, monitors, list, clock)
         watch = ConditionRounds(StatusSettings(), *parts).watch
         assert is_reported(watch)

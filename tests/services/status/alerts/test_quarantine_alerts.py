@@ -10,7 +10,7 @@ from services.status.alerts.api import alert_routes
 from services.support.tickets.inbox.store import list_quarantined_accounts
 from shared.alerts.kinds import ALERT_KINDS
 from shared.database import read_transaction
-from shared.web.support_client import SupportClient
+from shared.web.peer_client import PeerClient
 from tests.kit.databases import SetClock
 from tests.kit.waiting import eventually
 from tests.services.status.kit.alert_emails import add, bodies, emails, hand_over, support
@@ -21,7 +21,7 @@ __all__ = ["support"]
 
 
 async def ask_support(watch, url):
-    task = asyncio.create_task(watch.run(SupportClient(url, lambda: desk.TOKEN, "X")))
+    task = asyncio.create_task(watch.run(PeerClient(url, lambda: desk.TOKEN, "X")))
     await asyncio.to_thread(eventually, lambda: watch.waiting)
     task.cancel()
 

@@ -13,7 +13,7 @@ from services.status.impact.report_outages import find_downtime, report_outages
 from services.status.page.history.projection import PageProjection
 from services.status.page.history.target_history import TargetHistory
 from services.status.page.text_watcher import TextWatcher, WrittenTexts
-from shared.web.support_client import SupportAway
+from shared.web.peer_client import PeerAway
 from tests.services.audit.kit.replicas import replica_of
 from tests.services.sla.kit.story import Story, instant, started
 from tests.services.status.kit.basics import incident, update
@@ -94,7 +94,7 @@ class Support:
     async def call(self, _endpoint, body):
         was_called, self.was_called = self.was_called, True
         if not was_called:
-            raise SupportAway("away")
+            raise PeerAway("away")
         self.reports.put_nowait(body)
 
 

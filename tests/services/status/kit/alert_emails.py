@@ -16,7 +16,7 @@ from services.status.page.subscribers.webhooks.store import add_webhook
 from services.status.tables import webhook_calls
 from services.support.tables import outgoing_emails
 from shared.database import read_transaction, write_transaction
-from shared.web.support_client import SupportClient
+from shared.web.peer_client import PeerClient
 from tests.services.status.kit import basics as page
 from tests.services.status.kit.basics import rows
 from tests.services.support.kit import basics as desk
@@ -45,6 +45,6 @@ def emails(support):
 
 
 def hand_over(here, url, token=desk.TOKEN):
-    asyncio.run(deliver_waiting(here.engine, SupportClient(url, lambda: token, "X"), here.clock))
+    asyncio.run(deliver_waiting(here.engine, PeerClient(url, lambda: token, "X"), here.clock))
     with read_transaction(here.engine) as connection:
         return [(one.email, one.reason) for one in list_alerts(connection, 10)]

@@ -29,7 +29,7 @@ from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails
 from shared.database import read_transaction, write_transaction
 from shared.requests.status.page import NewIncident
-from shared.web.support_client import SupportClient
+from shared.web.peer_client import PeerClient
 from tests.kit.waiting import until
 from tests.services.audit.kit.replicas import replica_of
 from tests.services.sla.kit.story import Story, started
@@ -52,7 +52,7 @@ class Vendor:
 
     def __init__(self, engine, support, url, http):
         self.engine, self.support, self.http, self.clock = engine, support, http, clock()
-        self.url, self.client = url, SupportClient(url, lambda: TOKEN, "GARANT_STATUS_SUPPORT")
+        self.url, self.client = url, PeerClient(url, lambda: TOKEN, "GARANT_STATUS_SUPPORT")
         self.story = Story().at("2026-11-01 00:00")
         self.story.record(started("S-1", "A", ["api-1", "own-a"]), started("S-2", "A", ["api-1", "web-1"]))
         self.story.record(started("S-3", "B", ["api-1", "own-b"]), started("S-4", "C", ["web-1"]))

@@ -15,7 +15,7 @@ from garant.terms import BUILT_IN
 from services.support.api import build_api
 from services.support.settings import SupportSettings
 from shared.database import wall_clock
-from shared.web.support_client import SupportClient
+from shared.web.peer_client import PeerClient
 from tests.cli.kit.commands import TOKEN, garant, refusal, run, serve_api
 from tests.kit.stored_terms import store_terms
 from tests.services.status.kit.plans import GOLD, journal_of
@@ -37,7 +37,7 @@ def vendor(tmp_path, clean_environment):
     with (
         support_database("sqlite", tmp_path) as engine,
         serve_api(build_api(engine, SupportSettings(), TOKEN, wall_clock, list, list), "support"),
-        serve_terms(tmp_path, journal_of(GOLD), SupportClient(SUPPORT.url, lambda: TOKEN, "")) as published,
+        serve_terms(tmp_path, journal_of(GOLD), PeerClient(SUPPORT.url, lambda: TOKEN, "")) as published,
     ):
         yield SimpleNamespace(
             engine=engine, write=write, answers=lambda: [one.built_in_applied for one in published]

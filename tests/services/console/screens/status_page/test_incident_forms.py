@@ -32,7 +32,7 @@ from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails
 from shared.database import write_transaction
 from shared.settings import KafkaSettings
-from shared.web.support_client import SupportClient
+from shared.web.peer_client import PeerClient
 from tests.cli.kit.commands import TOKEN, garant, refusal, serve_api
 from tests.kit.databases import SetClock, migrated_database
 from tests.services.audit.kit.replicas import replica_of
@@ -75,7 +75,7 @@ def console(tmp_path, clean_environment):
         for name in ("billing", "sla"):
             (empty := FastAPI()).get("/credits")(lambda: [])
             stack.enter_context(serve_api(empty, name))
-        client = SupportClient(os.environ["GARANT_SUPPORT_URL"], lambda: TOKEN, "GARANT_STATUS_SUPPORT")
+        client = PeerClient(os.environ["GARANT_SUPPORT_URL"], lambda: TOKEN, "GARANT_STATUS_SUPPORT")
         routes = [
             audience_routes(engine, lambda: projection.config, replica, client, clock),
             impact_routes(engine, projection, views, replica, clock),

@@ -23,7 +23,7 @@ from services.status.tables import notifications, webhook_calls, webhooks
 from services.support.tables import contacts, outgoing_emails
 from shared.database import write_transaction
 from shared.requests.status.page import MaintenancePlan, NewPostMortem, NewUpdate, Post
-from shared.web.support_client import SupportAway, SupportClient
+from shared.web.peer_client import PeerAway, PeerClient
 from tests.kit.broken_steps import break_for, retry_set_aside
 from tests.kit.waiting import until
 from tests.services.audit.kit.replicas import replica_of
@@ -54,18 +54,18 @@ from tests.services.support.kit.basics import TOKEN
 __all__ = ["vendor"]
 
 
-class OldSupport(SupportClient):
+class OldSupport(PeerClient):
     """Answers like a release that knows neither posts nor the route for customers."""
 
     async def request(self, method, path, body=None):
         if path != "/notifications":
-            raise SupportAway("support answered 404; see its log")
+            raise PeerAway("support answered 404; see its log")
         emails = [{name: one[name] for name in one.keys() - {"post"}} for one in body["notifications"]]
         return await super().request(method, path, {"notifications": emails})
 
 
 def unreachable_support():
-    return SupportClient(f"http://127.0.0.1:{free_port()}", lambda: TOKEN, "GARANT_STATUS_SUPPORT")
+    return PeerClient(f"http://127.0.0.1:{free_port()}", lambda: TOKEN, "GARANT_STATUS_SUPPORT")
 
 
 @ON_BOTH

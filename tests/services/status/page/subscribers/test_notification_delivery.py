@@ -25,7 +25,7 @@ from services.support.notifications import api as support_api
 from services.support.tables import outgoing_emails
 from shared.database import write_transaction
 from shared.database.queues import list_set_aside
-from shared.web.support_client import SupportClient
+from shared.web.peer_client import PeerClient
 from tests.kit.broken_steps import break_for, retry_set_aside
 from tests.kit.databases import SetClock
 from tests.kit.waiting import until
@@ -54,7 +54,7 @@ def support(tmp_path: Path) -> Iterator[Engine]:
 
 @asynccontextmanager
 async def delivering(engine: Engine, url: str, at: SetClock, token: str = TOKEN) -> AsyncIterator[None]:
-    client = SupportClient(url, lambda: token, "GARANT_STATUS_SUPPORT")
+    client = PeerClient(url, lambda: token, "GARANT_STATUS_SUPPORT")
     task = asyncio.create_task(deliver_notifications(engine, client, at, lambda: None))
     try:
         yield

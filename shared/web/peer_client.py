@@ -1,4 +1,5 @@
-"""The client with which other services call the support service, which sends all of our emails."""
+"""The client with which a service's background jobs call another service, its peer. Most often that is
+support, which sends all of our emails."""
 
 from __future__ import annotations
 
@@ -13,15 +14,15 @@ from garant.client.tokens import TokenMissing
 
 _TIMEOUT_S = 30.0
 REFUSED = (413, 422)
-"""The HTTP statuses with which support rejects a request permanently, so that a retry cannot help."""
+"""The HTTP statuses with which the peer rejects a request permanently, so that a retry cannot help."""
 
 
-class SupportAway(Exception):
-    """Support is unreachable, fails or refuses the token. The message says why, and contains no address."""
+class PeerAway(Exception):
+    """The peer is unreachable, fails or refuses the token. The message says why, and contains no address."""
 
 
-class SupportFailed(SupportAway):
-    """Support runs, but failed on this request (HTTP 500). Other requests may succeed."""
+class PeerFailed(PeerAway):
+    """The peer runs, but failed on this request (HTTP 500). Other requests may succeed."""
 
 
 class Refusal(NamedTuple):
@@ -32,8 +33,8 @@ class Refusal(NamedTuple):
     fields: list[list[str]]
 
 
-class SupportClient:
-    """Calls the support service, or another `service`, at `url`. `token` returns the bearer token. With a
+class PeerClient:
+    """Calls `service` at `url`. `token` returns the bearer token. With a
     `settings` of "GARANT_STATUS_SUPPORT", errors point to GARANT_STATUS_SUPPORT_URL or ..._TOKEN."""
 
     def __init__(self, url: str, token: Callable[[], str], settings: str, service: str = "support") -> None:
@@ -42,7 +43,7 @@ class SupportClient:
     async def call[T](
         self, endpoint: Endpoint[T], /, *ids: str, body: object = None, **query: object
     ) -> T | Refusal:
-        """Calls `endpoint` with `ids` in its path. Returns its answer or a Refusal. Raises SupportAway."""
+        """Calls `endpoint` with `ids` in its path. Returns its answer or a Refusal. Raises PeerAway."""
         path = endpoint.path_to(*ids) + (f"?{urlencode(query, doseq=True)}" if query else "")
         status, answer = await self.request(endpoint.method, path, body)
         if status not in REFUSED:
@@ -53,14 +54,14 @@ class SupportClient:
             return Refusal(status, [])
 
     async def request(self, method: str, path: str, body: object = None) -> tuple[int, Any]:
-        """Sends a request and returns the response's status and JSON. Raises SupportAway unless the status is
+        """Sends a request and returns the response's status and JSON. Raises PeerAway unless the status is
         a success or in REFUSED."""
         import asyncio  # commands import this module, and must start quickly
 
         return await asyncio.to_thread(self._send, method, path, body, _TIMEOUT_S)
 
     def get[T](self, endpoint: Endpoint[T], timeout_s: float) -> T:
-        """Calls a GET endpoint without parameters, and blocks until it answers. Raises SupportAway."""
+        """Calls a GET endpoint without parameters, and blocks until it answers. Raises PeerAway."""
         return endpoint.read(self._send("GET", endpoint.path, None, timeout_s)[1])
 
     def _send(self, method: str, path: str, body: object, timeout_s: float) -> tuple[int, Any]:
@@ -68,25 +69,25 @@ class SupportClient:
             headers = {"Authorization": f"Bearer {self._token()}"}
             answer = send_request(method, self._url + path, body, headers, timeout_s)
         except TokenMissing as error:
-            raise SupportAway(str(error)) from None
+            raise PeerAway(str(error)) from None
         except OSError as error:
             reason = f"{self._service} does not answer ({type(error).__name__}); see {self._settings}_URL"
-            raise SupportAway(reason) from None
+            raise PeerAway(reason) from None
         if answer.status >= 300 and answer.status not in REFUSED:
             advice = f"see {self._settings}_TOKEN" if answer.status in (401, 403) else "see its log"
-            failure = SupportFailed if answer.status == 500 else SupportAway
+            failure = PeerFailed if answer.status == 500 else PeerAway
             raise failure(f"{self._service} answered {answer.status}; {advice}")
         return answer.status, answer.json()
 
 
-async def fetch_deliveries(support: SupportClient, kind: str, keys: Sequence[str]) -> dict[str, Delivery]:
-    """Asks support what became of the emails with the things of this `kind`, by key. Raises SupportAway."""
+async def fetch_deliveries(support: PeerClient, kind: str, keys: Sequence[str]) -> dict[str, Delivery]:
+    """Asks support what became of the emails with the things of this `kind`, by key. Raises PeerAway."""
     found: dict[str, Delivery] = {}
     for start in range(0, len(keys), MOST_KEYS):
         answer = await support.call(
             SEARCH_DELIVERIES, body={"kind": kind, "keys": keys[start : start + MOST_KEYS]}
         )
         if isinstance(answer, Refusal):
-            raise SupportAway(f"support answered {answer.status} when asked about deliveries; see its log")
+            raise PeerAway(f"support answered {answer.status} when asked about deliveries; see its log")
         found |= {key: Delivery(states=one.states, sent_at=one.sent_at) for key, one in answer.items()}
     return found
