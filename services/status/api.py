@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Mapping
 
-from fastapi import APIRouter, Depends, FastAPI, Request, Response
+from fastapi import APIRouter, FastAPI, Request, Response
 from fastapi.responses import JSONResponse
 from sqlalchemy import Engine
 from sqlalchemy.exc import InterfaceError, OperationalError, ProgrammingError
@@ -99,17 +99,6 @@ def build_api(
     ):
         api.include_router(routes, dependencies=needs_token, responses={503: away})
     return api
-
-
-def only_when(check: Callable[[], None], routes: APIRouter) -> APIRouter:
-    """Wraps `routes` so that each request first calls `check`, on the event loop."""
-
-    async def checked() -> None:
-        check()
-
-    outer = APIRouter()
-    outer.include_router(routes, dependencies=[Depends(checked)])
-    return outer
 
 
 def _answer_database_away(_request: Request, _error: Exception) -> Response:

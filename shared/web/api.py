@@ -201,3 +201,14 @@ def add_health(api: FastAPI, live: Check, ready: Check, registry: CollectorRegis
 def add_conditions(api: FastAPI, watch: ConditionWatch) -> None:
     """Adds GET /conditions. Like /metrics it needs no token, and is refused to the public."""
     api.get("/conditions", tags=["health"], response_model=list[ActiveCondition])(watch.respond)
+
+
+def only_when(check: Callable[[], None], routes: APIRouter) -> APIRouter:
+    """Wraps `routes` so that each request first calls `check`, on the event loop."""
+
+    async def checked() -> None:
+        check()
+
+    outer = APIRouter()
+    outer.include_router(routes, dependencies=[Depends(checked)])
+    return outer

@@ -97,9 +97,10 @@ LAYERS = {
             "figures",
             "alerts",
             "activity",
-            "customer_import",
+            "imports",
             "requests",
             "restore",
+            "pages",
         ),
     ),
     "services/billing": (
@@ -119,29 +120,58 @@ LAYERS = {
         "receiver",
     ),
     "services/support": (
-        *("tables", "migrations", "metrics", "mail_servers", "settings", "email", "installation"),
-        *("contacts", "subscriptions", "tickets", "notifications", "help_desks", "inbox"),
+        *("tables", "migrations", "metrics"),
+        ...,  # mail and the settings, which describe its servers
+        *("installation", "people", "tickets", "notifications"),
+        *("restore_watch", "backdate", "gauges", "conditions", "consumer", "app"),
     ),
-    "services/support/mail": ("templates", "spool", "writing", "reading", "imap", "sending"),
-    "services/support/installation": ("profile", "backups", "setup", "rejections", "sign_in", "staff"),
+    "services/support/mail": ("servers", "templates", "spool", "writing", "reading", "imap", "sending"),
+    "services/support/installation": ("profile", "backups", "setup", "rejections"),
+    "services/support/people": ("sign_in", "staff", "contacts"),
+    "services/support/tickets": ("subscriptions", ..., "help_desks", "inbox"),
     "services/status": (
-        *("tables", "migrations", "metrics", "settings", "runtime", "public", "publishing", "site"),
-        *("alert_state", "terms", "history", "incidents", "pages", "subscribers", "evidence", "maintenance"),
-        *("targets", "locations", "unconfirmed", "figures", "alerts", "conditions", "writing", "impact"),
+        *("tables", "migrations", "metrics", "settings", "runtime", "page", "registry", "impact", "alerts"),
     ),
-    "services/console": (
-        *("people", "settings", "access", "pages", "background", "lookups", "staff", "screens", "portal"),
+    "services/status/page": (
+        "server",
+        "content",
+        "history",
+        "incidents",
+        "rendering",
+        "subscribers",
+        "signing_keys",
     ),
+    "services/status/registry": (
+        "terms",
+        "maintenance",
+        "targets",
+        "outage_import",
+        "locations",
+        "unconfirmed",
+    ),
+    "services/status/alerts": (..., "conditions"),
+    "services/audit": (
+        "replay",
+        "figures",
+        "budgets",
+        "reports",
+        "previews",
+        "what_if",
+        "evidence",
+        "explanations",
+    ),
+    "services/console": ("people", "settings", "access", "background", "lookups", "staff", "screens"),
     "cli": (
         *("lazy_group", "terminal", "local", "outages", "archive", "audit"),
         *("format1", "backup", "server", "platform", "commands"),
     ),
-    "services/sla": ("projections", "runtime", "late_facts", "figures", "checkpoints", "audit"),
+    "services/sla": ("projections", "runtime", "late_facts", "checkpoints"),
     PROJECTIONS: ("rules_version", "states", "measures", "promises", "engine"),
 }
 """The folders and files of each package, lowest first. Above them all are the package's other files and its
-entry points: a service's routes (`api.py` or `api/`), and the modules of `cli` that define commands."""
-ROUTES_IN_LAYERS = ("services/console", "services/status")
+entry points: a service's routes (`api.py` or `api/`), a group's `wiring.py`, and the modules of `cli` that
+define commands. `...` gives the other files and folders a lower place."""
+ROUTES_IN_LAYERS = ("services/audit", "services/console", "services/status")
 """These services also have routes outside `api.py`. Such routes may import only downward, like any module."""
 
 
@@ -159,13 +189,18 @@ def layer_of(package: str, name: str) -> int:
     """The place in `package` of a module, or of a name in it."""
     layers, parts = LAYERS[package], name.split(".")[package.count("/") + 1 :]
     is_route = package.startswith("services/") and "api" in parts
-    is_entry = is_route or not list_command_modules().isdisjoint((name, name.rpartition(".")[0]))
-    return layers.index(parts[0]) if parts and parts[0] in layers and not is_entry else len(layers)
+    is_entry = (
+        is_route
+        or "wiring" in parts
+        or not list_command_modules().isdisjoint((name, name.rpartition(".")[0]))
+    )
+    place = parts[0] if parts and parts[0] in layers else ...
+    return layers.index(place) if place in layers and not is_entry else len(layers)
 
 
 def find_layer_violations(package: str, source: Source) -> Iterator[str]:
     folder, *below = source.path.removeprefix(f"{package}/").split("/")
-    if below and folder not in LAYERS[package]:
+    if below and {folder, ...}.isdisjoint(LAYERS[package]):
         yield f"{source.path}: give {folder} its place in LAYERS"
     layer = layer_of(package, module(source.path))
     for _, name in source.imports:
@@ -173,7 +208,7 @@ def find_layer_violations(package: str, source: Source) -> Iterator[str]:
             yield f"{source.path} imports {name}, which is above it"
     if (
         package.startswith("services/")
-        and package not in ROUTES_IN_LAYERS
+        and not package.startswith(ROUTES_IN_LAYERS)
         and "fastapi.APIRouter" in source.names
         and layer < len(LAYERS[package])
     ):
@@ -182,7 +217,7 @@ def find_layer_violations(package: str, source: Source) -> Iterator[str]:
 
 @pytest.mark.parametrize("package", LAYERS)
 def test_imports_run_only_downward(package: str) -> None:
-    assert set(LAYERS[package]) <= {path.stem for path in (ROOT / package).iterdir()}
+    assert set(LAYERS[package]) - {...} <= {path.stem for path in (ROOT / package).iterdir()}
     files = map(read_source, sources(package))
     assert [found for one in files for found in find_layer_violations(package, one)] == []
 
@@ -232,23 +267,17 @@ def test_commands_are_above_all_operations(path: str, text: str, is_allowed: boo
     assert any(find_layer_violations("cli", Source(f"cli/{path}", text))) != is_allowed
 
 
-_REPLAYING = (f"{module(PROJECTIONS)}.", "services.sla.runtime.journal.", "services.sla.audit.")
 MAY_IMPORT = {
-    "services.status": (
-        *_REPLAYING,  # it builds the evidence that it signs
-        *("services.audit.figures.", "services.sla.late_facts."),
-        *("services.sla.runtime.sla_snapshots.", "services.sla.runtime.state_store."),
-        *("services.sla.checkpoints.memory.", "services.sla.checkpoints.saved_facts."),
-        "services.sla.projections.measures.credit_copies.",
-    ),
-    "services.console": _REPLAYING,
+    "services.status": (f"{module(PROJECTIONS)}.", "services.audit."),
+    "services.audit": ("services.sla.",),
 }
 
 
 @pytest.mark.parametrize("path", sources("services"))
 def test_no_service_imports_another_one_or_the_command_line(path: str) -> None:
-    """But the status page uses the projections, so that its figures are those of the credits (ADR 0015), and
-    the console replays the journal as the command line does."""
+    """There are two exceptions. The status page uses the pure projections, so that its figures are those of
+    the credits (ADR 0015). `services/audit` reads what the SLA service stores, and runs in status's
+    process."""
     own = ".".join(path.split("/")[:2])
     for name in imported(path):
         if f"{name}.".startswith(MAY_IMPORT.get(own, ())):
@@ -402,7 +431,7 @@ RULES = {
     "figures come from the SLA projection or shared.terms.rules": Rule(
         find_calculations,
         (
-            *("services/sla/", "shared/terms/rules.py", "garant/terms.py"),
+            *("services/sla/", "services/audit/", "shared/terms/rules.py", "garant/terms.py"),
             "shared/terms/wording/",  # it only converts units
             # Checks of a draft, which judge no customer's month.
             *("shared/terms/drafts/traps.py", "shared/terms/drafts/example_credits.py"),
@@ -421,7 +450,7 @@ RULES = {
             if (node.args or node.keywords)
             and re.search(r"\.Terms(Versions?|Rejected)$", source.full_name(node.func) or "")
         ),
-        ("services/sla/", "shared/terms/versions.py"),
+        ("services/sla/", "services/audit/", "shared/terms/versions.py"),
         ("from shared.terms.versions import TermsVersion\nTermsVersion('1', day, terms, 1)",),
     ),
     "records are fetched by TopicReader": Rule(
@@ -543,10 +572,10 @@ RULES = {
     "only commands know format 1": Rule(uses(r"cli\.format1"), ("cli/",), ("from cli import format1",)),
     "the public status page has no Kafka, database, token or staff code": Rule(
         uses(
-            r"services\.(?!status\.public\b)\w+",
+            r"services\.(?!status\.page\.server\b)\w+",
             "aiokafka|kafka|faststream|sqlalchemy",
             r"shared\.(kafka\w*|database|requests|security\.tokens|web\.api|service\.service_runner)",
-            r"garant\.client|shared\.web\.support_client",
+            r"garant\.client|shared\.web\.peer_client",
         ),
         (),
         (

@@ -14,12 +14,11 @@ from garant.client.status.late_facts import LateFact
 from services.audit.figures.account_month import read_account_month
 from services.audit.figures.consequences import read_consequences
 from services.audit.figures.monthly_list import list_month
+from services.audit.figures.reported_spans import ReportedSpan
 from services.audit.figures.ticket_journal import TicketJournal
 from services.audit.figures.under_review import review_consequences, review_month, without_doubts
 from services.audit.replay.replica import JournalReplica
 from services.sla.projections.measures.subscriptions import all_targets
-from services.status.page.signing_keys.signer import Signer
-from services.status.registry.unconfirmed.downtime import ReportedSpan
 from shared.clock import Clock
 from shared.web.api import AnyId
 
@@ -35,7 +34,7 @@ async def _no_spans() -> list[ReportedSpan]:
 def account_routes(
     replica: JournalReplica,
     clock: Clock,
-    signer: Signer | None = None,
+    sign: Callable[[bytes], bytes] | None = None,
     name_target: Callable[[str], str] = lambda _: "",
     read_spans: _ReadSpans = _no_spans,
     is_gone: Callable[[str], bool] = lambda _: False,
@@ -78,10 +77,10 @@ def account_routes(
                 ended = shown.model_copy(update={"outages": outages})
                 reviewed.append(review_month(history, ended, certain, first_day, figures.as_of))
             figures = figures.model_copy(update={"target_names": names, "subscriptions": reviewed})
-            if not (signed and signer):
+            if not (signed and sign):
                 return figures
             listed = list_month(account, owned, first_day)
-        signed_list = signer.sign(f"{listed.model_dump_json()}\n".encode())
+        signed_list = sign(f"{listed.model_dump_json()}\n".encode())
         return figures.model_copy(update={"signed_list": signed_list.decode()})
 
     @routes.get("/accounts/{account}/ticket-changes")

@@ -10,6 +10,7 @@ from msgspec.structs import replace
 
 from garant.events import DowntimeCorrected
 from garant.time import Instant
+from services.audit.figures.reported_spans import ReportedSpan, leave_out_corrected
 from services.sla.projections.engine.credits import update_credits
 from services.sla.projections.engine.history import History
 from services.sla.projections.measures.availability import SubscriptionView
@@ -17,8 +18,6 @@ from services.sla.projections.measures.credit_copies import copy_credits
 from services.sla.projections.measures.credit_keys import granted_credits
 from services.sla.projections.measures.subscriptions import all_targets
 from services.sla.projections.measures.timeline import NEVER, Timeline, add_correction
-from services.status.page.history.target_history import TargetHistory
-from services.status.registry.unconfirmed.downtime import ReportedSpan, leave_out_corrected
 from shared.requests.status.locations import CreditTotal
 
 
@@ -43,9 +42,8 @@ def rest_on_monitors(
             view = SubscriptionView(copy_credits(subscription), history.targets, history.terms)
             group = credit.partition, frozenset(all_targets(subscription)), view.own_exclusions
             if group not in shared:
-                targets = {target: TargetHistory(view.timeline(target)) for target in group[1]}
-                own = (span for span in spans if span.target in targets)
-                doubtful = leave_out_corrected(own, targets, credit.subscription)
+                own = (span for span in spans if span.target in group[1])
+                doubtful = leave_out_corrected(own, view.timeline, credit.subscription)
                 shared[group] = assume_up(history, list(doubtful)), {}
             view = replace(view, targets=shared[group][0], cache=shared[group][1])
             since = min(reported[one] for one in all_targets(subscription) if one in reported)

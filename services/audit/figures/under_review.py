@@ -21,6 +21,7 @@ from garant.client.status.account_month import (
 )
 from services.audit.figures.account_month import subscription_month
 from services.audit.figures.consequences import period_key, recent_months
+from services.audit.figures.reported_spans import ReportedSpan, leave_out_corrected
 from services.audit.figures.unconfirmed_credits import assume_up
 from services.sla.projections.engine.credits import update_credits
 from services.sla.projections.engine.findings import findings_since
@@ -32,8 +33,6 @@ from services.sla.projections.measures.credit_keys import granted_credits
 from services.sla.projections.measures.periods import has_window
 from services.sla.projections.measures.spans import merge_overlaps, overlay
 from services.sla.projections.measures.subscriptions import all_targets
-from services.status.page.history.target_history import TargetHistory
-from services.status.registry.unconfirmed.downtime import ReportedSpan, leave_out_corrected
 from shared.calendar import day_start
 from shared.terms.credit_periods import period_dates
 from shared.terms.rules import excluded_is_up, measured_time, reaches_uptime
@@ -45,8 +44,8 @@ def without_doubts(
     """The subscription `name` with its doubtful time counted as uptime, or None if nothing is in doubt."""
     view = SubscriptionView(history.subscriptions[name], history.targets, history.terms)
     # Only the corrections in `history` count, so a false alarm stays in doubt until the figures drop it.
-    targets = {target: TargetHistory(view.timeline(target)) for target in all_targets(view.subscription)}
-    unconfirmed = leave_out_corrected((span for span in spans if span.target in targets), targets, name)
+    targets = all_targets(view.subscription)
+    unconfirmed = leave_out_corrected((span for span in spans if span.target in targets), view.timeline, name)
     accepted = merge_overlaps(_released_times(view, reviews))
     doubtful = [
         ReportedSpan(target, begins, ends, monitors)

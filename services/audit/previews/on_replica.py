@@ -4,22 +4,22 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from garant.events import ClockAdvanced, Event
+from garant.events import ClockAdvanced, DowntimeCorrected, Event, MaintenanceAnnounced, MaintenanceCancelled
 from garant.events.codec import encode_state, state_decoder
 from services.audit.previews.credit_preview import ComingOutage, CreditChange, preview_partition
 from services.audit.replay.present_history import apply_event
 from services.audit.replay.replica import JournalReplica
 from services.sla.projections.engine.history import History
 from services.sla.projections.engine.sla_projection import SlaProjection
+from services.sla.projections.measures.exclusions import ExclusionEvent
 from services.sla.projections.measures.subscriptions import all_targets
-from services.status.page.history.target_history import EventOfOneTarget
 
 _PATIENCE_S = 5.0
 
 
 def preview_credits(
     replica: JournalReplica,
-    events: Sequence[EventOfOneTarget],
+    events: Sequence[DowntimeCorrected | MaintenanceAnnounced | MaintenanceCancelled | ExclusionEvent],
     now: int,
     assumed: Sequence[Event] = (),
     coming: Sequence[ComingOutage] = (),

@@ -19,7 +19,7 @@ from garant.client.support.notifications import QUEUE_STAFF_ALERT
 from garant.time import SECOND
 from services.status import metrics
 from services.status.alerts.store import oldest_waiting
-from services.status.page.subscribers.bookmarks import STALE_MS
+from services.status.page.history.ticket_events import STALE_MS
 from services.status.tables import alerts
 from shared.database import Clock, read_transaction, write_transaction
 from shared.database.handover import keep_handing_over

@@ -23,6 +23,7 @@ from garant.client.support.staff_alerts import AlertSubject, StaffAlert
 from garant.client.tokens import TokenMissing
 from garant.errors import Unavailable
 from services.audit.budgets.budget_book import BudgetBook
+from services.audit.figures.reported_spans import ReportedSpan
 from services.audit.replay.replica import JournalReplica
 from services.status.alerts.budget_alerts import BudgetWatch
 from services.status.alerts.dependents import find_dependents
@@ -43,7 +44,6 @@ from services.status.page.subscribers.bookmarks import (
     write_checkpoints,
 )
 from services.status.page.subscribers.pacing import is_held_back, note_sent
-from services.status.registry.unconfirmed.downtime import ReportedSpan
 from services.status.runtime.pauses import with_pauses
 from shared.database import Clock, lock_name, read_transaction, write_transaction
 from shared.database.queues import list_set_aside, report_failure, setting_aside

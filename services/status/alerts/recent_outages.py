@@ -19,8 +19,8 @@ from services.status.page.history.target_outages import (
     find_covering_maintenance,
     outages_since,
 )
+from services.status.page.history.ticket_events import STALE_MS
 from services.status.page.subscribers.bookmarks import (
-    STALE_MS,
     Checkpoints,
     Reached,
     TargetAlerted,

@@ -8,13 +8,13 @@ from garant.client.billing.credits import CreditReviews
 from garant.client.support.staff_alerts import MAX_LISTED, AlertedRight, TerminationRightsGained
 from garant.events import EmittedEvent, MonthClosed
 from services.audit.figures.consequences import recent_months, termination_right
+from services.audit.figures.reported_spans import ReportedSpan
 from services.audit.figures.under_review import mark_review, without_doubts
 from services.audit.replay.replica import JournalReplica
 from services.sla.projections.engine.history import History
 from services.sla.projections.measures.availability import SubscriptionView
 from services.sla.projections.measures.credit_keys import granted_credits
 from services.status.page.subscribers.bookmarks import Checkpoints, Finding, Reached
-from services.status.registry.unconfirmed.downtime import ReportedSpan
 
 
 class TerminationWatch:

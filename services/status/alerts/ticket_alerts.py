@@ -9,9 +9,8 @@ from functools import partial
 from garant.client.support.staff_alerts import MAX_LISTED, AlertedTicket, UrgentTickets
 from services.audit.figures.responses import promised_due_at
 from services.audit.replay.replica import JournalReplica
-from services.status.page.history.ticket_events import UrgentTicket
+from services.status.page.history.ticket_events import STALE_MS, UrgentTicket
 from services.status.page.subscribers.bookmarks import (
-    STALE_MS,
     Checkpoints,
     Finding,
     Reached,

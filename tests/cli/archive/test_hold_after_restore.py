@@ -29,10 +29,10 @@ from tests.cli.kit.commands import garant, refusal, run
 from tests.kit.databases import SetClock
 from tests.services.billing.kit.basics import ON_BOTH, RULES, Billing, credit, started
 from tests.services.console.kit.console import form_token, new_console, sign_in
-from tests.shared.activity import conftest
+from tests.shared.kit import three_apis
 from tests.shared.kit.apis import DATABASES
 
-engines, kind = conftest.engines, conftest.kind
+engines, kind = three_apis.engines, three_apis.kind
 pytestmark = pytest.mark.slow
 DUMPED_AT = SetClock()() - HOUR
 

@@ -5,11 +5,11 @@ from __future__ import annotations
 import inspect
 import re
 from functools import cache
-from importlib import import_module
 from unittest.mock import MagicMock
 
 from shared.web.api import PORTAL_PREFIX
 from tests.shared.kit.apis import APIS
+from tests.system.upgrade.surface import PORTAL_ONLY, find_added_routes
 
 SUBSCRIPTION = {
     "account": "A-1",
@@ -32,10 +32,9 @@ def name_route(method, path):
 def build_api(service):
     """With the routes that the service's process adds."""
     api = APIS[service](MagicMock())
-    for name, build in vars(import_module(f"services.{service}.app")).items():
-        if name.endswith("_routes") and build.__module__.startswith("services."):
-            routes = build(*(MagicMock() for _ in inspect.signature(build).parameters))
-            own = PORTAL_PREFIX if name in ("portal_evidence_routes", "own_incident_routes") else ""
-            for prefix in ("", PORTAL_PREFIX) if name in ALSO_FOR_PORTAL else (own,):
-                api.include_router(routes, prefix=prefix)
+    for name, build in find_added_routes(service).items():
+        routes = build(*(MagicMock() for _ in inspect.signature(build).parameters))
+        own = PORTAL_PREFIX if name in PORTAL_ONLY else ""
+        for prefix in ("", PORTAL_PREFIX) if name in ALSO_FOR_PORTAL else (own,):
+            api.include_router(routes, prefix=prefix)
     return api

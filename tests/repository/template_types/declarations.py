@@ -50,9 +50,11 @@ def _find_class(name: str) -> str:
         return name
     for classes in (
         _STANDARD,
-        _list_classes("garant/client", "shared/requests", "services/console"),
+        _list_classes(
+            "garant/client", "shared/requests", "shared/pages", "services/console", "services/portal"
+        ),
         _list_classes("garant", "shared"),
-        _list_classes("services/sla"),
+        _list_classes("services/audit", "services/sla", "services/status/registry/outage_import"),
     ):
         found = [one for one in classes if f".{one}".endswith(f".{name}")]
         if len(found) > 1:

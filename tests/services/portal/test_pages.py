@@ -14,9 +14,9 @@ from garant.client import send_request
 from garant.terms import CreditTerms
 from services.audit.budgets.api import account_budget_routes
 from services.audit.figures.api import account_routes
+from services.audit.figures.reported_spans import ReportedSpan
 from services.billing.api import build_api
 from services.billing.credits.claims.store import list_claims
-from services.status.registry.unconfirmed.downtime import ReportedSpan
 from shared.security.signatures import verify
 from shared.web.api import add_portal_routes, new_api
 from tests.cli.kit.commands import TOKEN, garant, serve_api

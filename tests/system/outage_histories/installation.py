@@ -26,10 +26,12 @@ from services.status.page.history.projection import PageProjection
 from services.status.page.history.snapshot import decode_snapshot, encode_snapshot
 from services.status.page.scopes import store_scopes
 from services.status.runtime.event_publisher import EventPublisher
+from services.status.runtime.process import Process
 from services.status.settings import DATABASE, StatusSettings
 from services.support.api import build_api as build_support
 from shared.restore.new_database import NewDatabaseGate
 from shared.topics import TERMS_EVENTS, TOPIC_OF, UPTIME_CHANGES
+from shared.web.peer_client import PeerClient
 from tests.cli.kit.commands import TOKEN, serve_api
 from tests.kit.databases import SetClock, migrated_database
 from tests.kit.stored_terms import store_terms
@@ -107,22 +109,25 @@ class OutageServices:
 
         self.written.check_soon, self.written._is_resting = self._read_texts, True
         self._read_texts()
-        with patch.multiple(
-            app,
-            run_service=keep_api,
-            _public_parts=lambda *_: {},
-            open_projection=lambda *_: self.projection,
-            JournalReplica=lambda: self.reported.replica,
-            TextWatcher=lambda _: self.written,
-            EventConsumer=make_consumer,
-            EventPublisher=make_publisher,
+        with (
+            patch.object(app, "run_service", keep_api),
+            patch("services.audit.wiring.JournalReplica", lambda: self.reported.replica),
+            patch("services.status.registry.wiring.EventPublisher", make_publisher),
+            patch("services.status.page.wiring.Page._wire_server"),
+            patch.multiple(
+                "services.status.page.wiring",
+                open_projection=lambda *_: self.projection,
+                TextWatcher=lambda _: self.written,
+                EventConsumer=make_consumer,
+            ),
         ):
-            settings = StatusSettings(token=TOKEN, support_url=f"http://127.0.0.1:{CLOSED_PORT}")
             gate = NewDatabaseGate(kafka := own_kafka(), self.engine, DATABASE, ExitStack())
             gate.decided.set()
-            asyncio.run(
-                app._run(settings, self.projection.config, kafka, self.engine, gate, self.folder, self.clock)
+            support = PeerClient(f"http://127.0.0.1:{CLOSED_PORT}", lambda: TOKEN, "GARANT_STATUS_SUPPORT")
+            process = Process(
+                StatusSettings(token=TOKEN), kafka, self.folder, self.clock, self.engine, gate, support
             )
+            asyncio.run(app._run(process, self.projection.config))
         return built.api
 
     def _read_texts(self):

@@ -32,6 +32,7 @@ Surface = dict[str, set[str]]
 Things = Iterator[tuple[str, Iterable[str]]]
 
 PACKAGES = ("cli", "garant", "services", "shared")
+PORTAL_ONLY = ("own_incident_routes", "portal_evidence_routes")
 _NAMED_IN_TEXT = {
     "garant.client": "BILLING SUPPORT STATUS ServiceAway",
     "garant.client.fields": "Money MoneyText Time TimeText",
@@ -133,14 +134,23 @@ def _routes() -> Things:
         yield _route_name("sla", "GET", path), ()
 
 
+def find_added_routes(service: str) -> dict[str, Any]:
+    """The functions, by name, that build the routers which a service's process adds to its API."""
+    modules = [import_module(f"services.{service}.app")]
+    if service == "status":  # each of its groups adds its own
+        modules += [one for name, one in sys.modules.items() if re.fullmatch(r"services\..*\.wiring", name)]
+    return {
+        name: build
+        for module in modules
+        for name, build in vars(module).items()
+        if name.endswith("_routes") and build.__module__.startswith("services.")
+    }
+
+
 def _added_routes(service: str) -> list[Any]:
     """The routers that a service's process adds to its API, except those only for the portal."""
-    return [
-        _build(f"{build.__module__}:{name}")
-        for name, build in vars(import_module(f"services.{service}.app")).items()
-        if name.endswith("_routes") and build.__module__.startswith("services.")
-        if name not in ("own_incident_routes", "portal_evidence_routes")
-    ]
+    found = find_added_routes(service).items()
+    return [_build(f"{build.__module__}:{name}") for name, build in found if name not in PORTAL_ONLY]
 
 
 def _build(name: str, **given: Any) -> Any:

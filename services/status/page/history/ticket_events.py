@@ -10,8 +10,7 @@ from msgspec import Struct
 
 from garant.events import SeverityChanged, TicketClosed, TicketOpened, TicketWithdrawn
 from garant.events.codec import decode_entry_with_event
-from garant.time import HOUR
-from services.status.page.subscribers.bookmarks import STALE_MS
+from garant.time import DAY, HOUR
 
 BACKLOG_MS = 6 * HOUR
 """A ticket that is recorded this late is ignored: it comes from an import or a mailbox's backlog."""
@@ -51,3 +50,7 @@ def note_ticket(urgent: dict[str, UrgentTicket], partition: int, data: bytes) ->
     if at > entry.recorded_at - BACKLOG_MS:
         since = int(min(at, entry.recorded_at))
         urgent.setdefault(key, UrgentTicket(partition, event.account, event.ticket, since, was_raised))
+
+
+STALE_MS = DAY
+"""No alert is sent about something that ended longer ago than this."""

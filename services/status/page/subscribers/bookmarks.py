@@ -17,8 +17,6 @@ from garant.time import DAY
 from services.status.tables import alert_checkpoints
 from shared.database import insert_missing, upsert_all
 
-STALE_MS = DAY
-"""No alert is sent about something that ended longer ago than this."""
 _TICKETS_KEPT_MS = 30 * DAY
 
 

@@ -11,11 +11,11 @@ from sqlalchemy.exc import DBAPIError
 from garant.client.status.locations import CreditCheck, UnconfirmedOutage
 from garant.errors import Unavailable
 from garant.time import format_instant
+from services.audit.figures.reported_spans import ReportedSpan
 from services.audit.figures.unconfirmed_credits import rest_on_monitors
 from services.audit.replay.replica import JournalReplica
 from services.sla.projections.measures.subscriptions import all_targets
 from services.status.page.history.consumer import EventConsumer
-from services.status.registry.unconfirmed.downtime import ReportedSpan
 from services.status.registry.unconfirmed.watch import MonitorWatch
 from shared.clock import Clock
 from shared.requests.status.locations import CreditTotal

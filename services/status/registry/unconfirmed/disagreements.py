@@ -21,11 +21,11 @@ from garant.client.conditions import ConditionCase
 from garant.client.status.locations import Disagreement
 from garant.time import DAY, HOUR, MINUTE, SECOND
 from services.audit.figures.present_timelines import REPORT_OVERDUE_MS
+from services.audit.figures.reported_spans import ReportedSpan, leave_out_corrected
 from services.sla.projections.measures.maintenance import excluded_time
 from services.sla.projections.measures.timeline import TimelineCorrection, TimelineState, spans_between
 from services.status.page.history.projection import PageProjection, ProjectionState
 from services.status.registry.targets.latest_results import LONG_RUN_MS, LatestResults
-from services.status.registry.unconfirmed.downtime import ReportedSpan, leave_out_corrected
 from services.status.tables import disagreements
 from shared.clock import Clock
 from shared.conditions.declarations import Finding
@@ -108,7 +108,7 @@ def _list_undecided(state: ProjectionState, row: Row[Any], now: int) -> list[Rep
         for start, end, seen in spans_between(measured, row.starts_at, min(row.ends_at, now), lambda _: 0)
         if seen == TimelineState.UP and end - start >= LONG_RUN_MS
     ]
-    return list(leave_out_corrected(spans, state.targets))
+    return list(leave_out_corrected(spans, lambda target: state.targets[target].timeline))
 
 
 def _forget(engine: Engine, ids: Sequence[str]) -> None:

@@ -20,17 +20,12 @@ from sqlalchemy import Engine, select
 from garant.client.conditions import ConditionCase
 from garant.events import TargetConfigured
 from garant.time import DAY, MINUTE, SECOND
+from services.audit.figures.reported_spans import ReportedSpan, leave_out_corrected
 from services.sla.projections.measures.timeline import Timeline
 from services.status.page.content.model import Month, Site
 from services.status.page.history.projection import PageProjection, ProjectionState
 from services.status.registry.targets.latest_results import LatestResults, Results
-from services.status.registry.unconfirmed.downtime import (
-    Expired,
-    LoneVotes,
-    ReportedSpan,
-    find_reported_spans,
-    leave_out_corrected,
-)
+from services.status.registry.unconfirmed.downtime import Expired, LoneVotes, find_reported_spans
 from services.status.tables import expired_outages, lone_votes
 from shared.calendar import day_start, period_containing
 from shared.clock import Clock
@@ -150,6 +145,9 @@ class MonitorWatch:
         # Add a minute, because an ongoing outage grows before the caller computes its figures.
         return self._find_spans(self._clock() + MINUTE)
 
+    def _timeline_of(self, target: str) -> Timeline:
+        return self._projection.state.targets[target].timeline
+
     def mark_breaches(self, site: Site) -> Site:
         """Returns the public page with a mark on each breach that includes unconfirmed downtime."""
         components, spans, state = dict(site.components), defaultdict(list), self._projection.state
@@ -157,7 +155,7 @@ class MonitorWatch:
         configs = [one for one in self._projection.config.components if one.id in breached]
         targets = {id: state.targets[id] for one in configs for id in one.targets if id in state.targets}
         reported = find_reported_spans(replace(state, targets=targets), self._lone, expired=self._expired)
-        for span in leave_out_corrected(reported, targets):
+        for span in leave_out_corrected(reported, self._timeline_of):
             spans[span.target].append(span)
         for config in configs:
             if own := [span for target in config.targets for span in spans[target]]:
@@ -167,9 +165,7 @@ class MonitorWatch:
 
     async def read_unconfirmed(self, subscription: str = "") -> list[ReportedSpan]:
         """Like `read_spans`, but leaves out the time that staff have confirmed, corrected or excluded."""
-        return list(
-            leave_out_corrected(await self.read_spans(), self._projection.state.targets, subscription)
-        )
+        return list(leave_out_corrected(await self.read_spans(), self._timeline_of, subscription))
 
     def is_lasting(self, span: ReportedSpan) -> bool:
         """Whether the span is the latest part of an outage that is, or may be, still ongoing."""

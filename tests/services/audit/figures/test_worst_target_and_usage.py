@@ -16,13 +16,13 @@ from services.audit.budgets.budget_causes import sum_up
 from services.audit.figures.account_month import subscription_month
 from services.audit.figures.consequences import read_consequences
 from services.audit.figures.expected_api import expected_credit_routes
+from services.audit.figures.reported_spans import ReportedSpan
 from services.audit.figures.unconfirmed_credits import rest_on_monitors
 from services.audit.figures.under_review import review_month, without_doubts
 from services.audit.reports.report import CustomerPage, encode_report
 from services.audit.reports.report_store import ReportStore
 from services.console.lookups.budgets import BudgetWording
 from services.status.alerts.dependents import find_dependents
-from services.status.registry.unconfirmed.downtime import ReportedSpan
 from shared.requests.status.locations import CreditTotal
 from tests.services.audit.kit.budgets import budgets, charged
 from tests.services.audit.kit.months import NOW, TIERS, close, two_outages

@@ -5,7 +5,6 @@ from __future__ import annotations
 import socket
 from contextlib import ExitStack, contextmanager
 from functools import partial
-from types import SimpleNamespace
 
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from fastapi.testclient import TestClient
@@ -85,9 +84,7 @@ class Services:
 @contextmanager
 def _serve_figures(replica, clock, spans):
     api = new_api("status")
-    api.include_router(
-        account_routes(replica, clock, SimpleNamespace(sign=partial(sign, key=KEY)), read_spans=lambda: spans)
-    )
+    api.include_router(account_routes(replica, clock, partial(sign, key=KEY), read_spans=lambda: spans))
     with commands.serve_api(api, "status"):
         yield STATUS.url
 

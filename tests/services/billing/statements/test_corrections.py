@@ -9,10 +9,10 @@ from sqlalchemy import delete
 
 from garant.client.billing.statements import Statement
 from garant.client.support.contacts import Contact
+from services.audit.figures.reported_spans import ReportedSpan
 from services.billing.customers.email_switches import skip_after_restore
 from services.billing.statements.emails.changes import find_changes, summarize
 from services.billing.tables import counters, sent_statements
-from services.status.registry.unconfirmed.downtime import ReportedSpan
 from services.support.mail.sending.due_emails import record_result, select_due_emails
 from services.support.mail.sending.smtp_client import Accepted, Refused
 from services.support.notifications import customer_emails

@@ -3,9 +3,9 @@
 import pytest
 
 from garant.terms import Claim, CreditTerms, Termination
+from services.audit.figures.reported_spans import ReportedSpan
 from services.billing.credits.holds.release import release_credit
 from services.billing.tables import unconfirmed_credits
-from services.status.registry.unconfirmed.downtime import ReportedSpan
 from shared.database import insert_missing, write_transaction
 from tests.kit.stored_terms import store_terms
 from tests.services.billing.kit.basics import ON_BOTH

@@ -203,7 +203,9 @@ def portal_services(folder, target_names=None, story=None, **support_settings):
         page, written = add_incidents(apis["status"], story, replica, clock, folder)
         signer = Signer(stack.enter_context(migrated_database("sqlite", folder, STATUS_DATABASE)), clock)
         builder = SimpleNamespace(get=lambda account, _: make_evidence(Entries(story.entries), account))
-        add_portal_routes(apis["status"], portal_evidence_routes(builder, signer, "https://status.example"))
+        add_portal_routes(
+            apis["status"], portal_evidence_routes(builder, signer.sign, "https://status.example")
+        )
         apis["status"].include_router(months)  # for billing's statements
         apis["status"].add_api_route("/measuring", lambda: {})  # these two are for the console
         apis["status"].add_api_route("/targets", lambda: [])

@@ -9,7 +9,7 @@ import pytest
 
 from garant import events
 from services.status.alerts import budget_alerts, dispatch
-from services.status.runtime import side_tasks
+from services.status.runtime import tasks
 from tests.kit.waiting import until
 from tests.services.sla.kit.story import started
 from tests.services.status.kit.alerting import AlertingStatus
@@ -44,14 +44,14 @@ def test_tickets_are_reported_although_the_outages_cannot_be_read(engine, monkey
 
 
 async def test_a_side_task_that_fails_begins_again(monkeypatch):
-    monkeypatch.setattr(side_tasks, "_AFTER_FAILURE_S", 0)
+    monkeypatch.setattr(tasks, "_AFTER_FAILURE_S", 0)
     attempts = []
 
     async def part():
         attempts.append(True)
         await (fail() if len(attempts) < 3 else asyncio.Future())
 
-    task = asyncio.create_task(side_tasks.despite_faults("gauges", part))
+    task = asyncio.create_task(tasks.despite_faults("gauges", part))
     await until(lambda: len(attempts) == 3)
     assert not task.done()
     task.cancel()

@@ -6,7 +6,8 @@ from msgspec.structs import replace
 from garant.events import Evidence
 from garant.time import HOUR
 from services.audit.figures.api import account_routes, consequence_routes
-from services.status.registry.unconfirmed.downtime import find_reported_spans, leave_out_corrected
+from services.audit.figures.reported_spans import leave_out_corrected
+from services.status.registry.unconfirmed.downtime import find_reported_spans
 from services.status.registry.unconfirmed.watch import MonitorWatch
 from shared.web.api import new_api
 from tests.services.audit.kit.replicas import replica_of
@@ -59,7 +60,9 @@ def up(hour):
 
 def unconfirmed(page, lone=None, expired=()):
     now = page.projection.state
-    parts = leave_out_corrected(find_reported_spans(now, lone or {}, expired=expired), now.targets)
+    parts = leave_out_corrected(
+        find_reported_spans(now, lone or {}, expired=expired), lambda target: now.targets[target].timeline
+    )
     return [((one.starts_at - START) / HOUR, (one.ends_at - START) / HOUR) for one in parts]
 
 

@@ -19,7 +19,7 @@ from garant.time import format_instant
 from services.console.screens.status_page import preview
 from services.console.screens.status_page.incidents import choose_texts
 from services.console.staff.picker import TargetOptions
-from services.status.api import build_api, only_when
+from services.status.api import build_api
 from services.status.impact.api import impact_routes
 from services.status.page.subscribers.audience import audience_routes
 from services.status.page.subscribers.webhooks.addresses import AddressRules
@@ -32,6 +32,7 @@ from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails
 from shared.database import write_transaction
 from shared.settings import KafkaSettings
+from shared.web.api import only_when
 from shared.web.peer_client import PeerClient
 from tests.cli.kit.commands import TOKEN, garant, refusal, serve_api
 from tests.kit.databases import SetClock, migrated_database

@@ -23,10 +23,10 @@ from tests.kit.databases import SetClock
 from tests.services.billing.kit.basics import Billing
 from tests.services.console.kit.console import form_token, new_console, sign_in
 from tests.services.support.kit.outgoing_emails import EMAIL
-from tests.shared.activity import conftest
+from tests.shared.kit import three_apis
 from tests.shared.kit.apis import DATABASES
 
-engines, kind = conftest.engines, conftest.kind
+engines, kind = three_apis.engines, three_apis.kind
 IBAN = "CH93 0076 2011 6238 5295 7"
 DUMPED_AT = SetClock()() - HOUR
 ON_KAFKA = "Erasures of people|opt-outs|Unsubscriptions|counts twice|Subscriptions|Terms, targets|Locations"

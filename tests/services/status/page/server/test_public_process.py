@@ -144,13 +144,17 @@ def test_a_separate_process_copies_the_pages_and_serves_them_while_the_service_i
 
 def test_the_public_process_loads_nothing_of_staff_kafka_or_the_database() -> None:
     source = (
-        "import sys, cli.main, cli.run, services.status.page.server.__main__, services.status.page.server.standalone\n"
+        "import sys, cli.main, cli.run, services.status.page.server.__main__\n"
+        "import services.status.page.server.standalone\n"
         "print(*sys.modules)"
     )
     loaded = subprocess.check_output([sys.executable, "-c", source], text=True).split()
     assert not {"aiokafka", "kafka", "faststream", "sqlalchemy", "psycopg", "sqlite3"} & set(loaded)
     ours = {name for name in loaded if name.startswith("services.")}
-    assert {name for name in ours if name.split(".")[2:3] != ["public"]} == {"services.status"}
+    assert {name for name in ours if ".page.server" not in name} == {
+        "services.status",
+        "services.status.page",
+    }
 
 
 def lines(*messages: File | UpToDate) -> list[bytes]:

@@ -1,0 +1,76 @@
+"""Puts together the routes and tasks with which the status service's process answers from the journal."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Sequence
+from dataclasses import dataclass
+
+from fastapi import APIRouter
+
+from services.audit.budgets.api import account_budget_routes, budget_routes, keep_budgets
+from services.audit.budgets.budget_book import BudgetBook
+from services.audit.evidence.api import Sign, evidence_routes, portal_evidence_routes
+from services.audit.evidence.builder import EvidenceBuilder
+from services.audit.figures.api import account_routes, consequence_routes, late_fact_routes
+from services.audit.figures.expected_api import expected_credit_routes
+from services.audit.figures.reported_spans import ReportedSpan
+from services.audit.replay.follow_journal import follow_journal
+from services.audit.replay.replica import JournalReplica
+from services.audit.reports.api import keep_report_ready, report_routes
+from services.audit.reports.report_store import ReportStore
+from shared.database import (
+    Clock,
+)
+from shared.service.service_runner import Task
+from shared.settings import KafkaSettings
+
+
+@dataclass(frozen=True)
+class TargetFacts:
+    """What the figures need to know about targets, but the journal does not have: each target's `name`,
+    whether it `is_gone`, and the downtime that only other monitors have reported."""
+
+    name: Callable[[str], str]
+    is_gone: Callable[[str], bool]
+    read_spans: Callable[..., Awaitable[Sequence[ReportedSpan]]]
+
+
+class Audit:
+    """The replica of the SLA projection, and everything that answers from it or from a replay."""
+
+    def __init__(self, kafka: KafkaSettings, clock: Clock) -> None:
+        self._kafka, self._clock = kafka, clock
+        self.replica = JournalReplica()
+        self._report = ReportStore(self.replica)
+        self.budgets = BudgetBook(self.replica)
+        self._evidence = EvidenceBuilder(kafka, self.replica)
+
+    def list_tasks(self) -> dict[str, Task]:
+        return {
+            "figures": follow_journal(self.replica, self._kafka, self._clock),
+            "budgets": keep_budgets(self.budgets, self.replica, self._clock),
+            "report": keep_report_ready(self._report, self._clock),
+        }
+
+    def list_routes(self, targets: TargetFacts, sign: Sign, page_url: str) -> list[APIRouter]:
+        """The routes for staff and their programs. The page at `page_url` has the keys behind `sign`."""
+        replica, clock = self.replica, self._clock
+        return [
+            account_routes(replica, clock, sign, targets.name, targets.read_spans, targets.is_gone),
+            late_fact_routes(replica),
+            consequence_routes(replica, clock, targets.read_spans),
+            expected_credit_routes(replica, clock),
+            report_routes(self._report, clock),
+            account_budget_routes(replica, clock),
+            budget_routes(self.budgets, targets.name),
+            evidence_routes(self._evidence, sign, page_url),
+        ]
+
+    def list_portal_routes(self, targets: TargetFacts, sign: Sign, page_url: str) -> list[APIRouter]:
+        """The routes that answer with one customer's own data."""
+        replica, clock = self.replica, self._clock
+        return [
+            account_routes(replica, clock, None, targets.name, targets.read_spans, targets.is_gone),
+            account_budget_routes(replica, clock),
+            portal_evidence_routes(self._evidence, sign, page_url),
+        ]
