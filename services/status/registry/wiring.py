@@ -11,13 +11,13 @@ from services.audit.figures.reported_spans import ReportedSpan
 from services.audit.replay.replica import JournalReplica
 from services.status.page.wiring import Page
 from services.status.registry.activity import record_published
+from services.status.registry.corrections.api import exclusion_routes
 from services.status.registry.locations.api import location_routes
 from services.status.registry.locations.location_view import LocationViews
 from services.status.registry.locations.receiver_marker import keep_receiver_marker
 from services.status.registry.maintenance.api import maintenance_routes
 from services.status.registry.targets.api import target_routes
 from services.status.registry.targets.declared_targets import keep_declared_targets
-from services.status.registry.targets.exclusions import exclusion_routes
 from services.status.registry.targets.in_use import check_unused
 from services.status.registry.targets.latest_results import LatestResults
 from services.status.registry.targets.measuring import measuring_routes

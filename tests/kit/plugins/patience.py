@@ -32,7 +32,7 @@ _LIMITS = {
     "services.status.page.incidents.customers": ["_PATIENCE_S"],
     "services.status.page.subscribers.audience": ["_PATIENCE_S"],
     "services.audit.previews.on_replica": ["_PATIENCE_S"],
-    "services.status.registry.targets.exclusions": ["_PATIENCE_S"],
+    "services.status.registry.corrections.api": ["_PATIENCE_S"],
     "services.support.installation.profile.svg_drawing": ["_TIMEOUT_S"],
     "shared.activity.requests": ["_LONGEST_WAIT_S"],
 }

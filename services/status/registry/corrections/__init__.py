@@ -1,0 +1,1 @@
+"""What staff state about past downtime: corrections of measurements, and exclusions by cause."""
