@@ -145,6 +145,7 @@ LAYERS = {
         "terms",
         "maintenance",
         "targets",
+        "corrections",
         "outage_import",
         "locations",
         "unconfirmed",

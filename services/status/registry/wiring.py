@@ -11,7 +11,7 @@ from services.audit.figures.reported_spans import ReportedSpan
 from services.audit.replay.replica import JournalReplica
 from services.status.page.wiring import Page
 from services.status.registry.activity import record_published
-from services.status.registry.corrections.api import exclusion_routes
+from services.status.registry.corrections.api import correction_routes, exclusion_routes
 from services.status.registry.locations.api import location_routes
 from services.status.registry.locations.location_view import LocationViews
 from services.status.registry.locations.receiver_marker import keep_receiver_marker
@@ -85,6 +85,7 @@ class Registry:
         engine, clock, receiver_url = process.engine, process.clock, process.settings.receiver_url
         views, results, events = self.targets, self.results, self.events
         needing_all_events = (
+            correction_routes(projection, views, events, clock),
             exclusion_routes(projection, views, replica, events, clock),
             target_routes(projection, views, results, events, clock, partial(check_unused, replica)),
             location_routes(projection, self.locations, views, results, events, receiver_url, clock),

@@ -150,3 +150,8 @@ class EventPublisher:
                     await broker.stop()
             except KafkaError, OSError, TimeoutError:
                 return  # the connection is already gone
+
+
+def request_author() -> str:
+    """Returns the author of the current request, or "api" if the caller named nobody."""
+    return current_author() or "api"

@@ -1,4 +1,5 @@
-"""The routes with which staff exclude downtime by its cause, and withdraw such an exclusion."""
+"""The routes with which staff correct a measurement, exclude downtime by its cause, and withdraw an
+exclusion."""
 
 from __future__ import annotations
 
@@ -9,11 +10,15 @@ from collections.abc import Iterable, Iterator
 from fastapi import APIRouter, Response
 from msgspec.structs import astuple
 
-from garant.client.status.targets import ExclusionResponse, PreviewedCredit
+from garant.client.status.targets import (
+    CorrectionResponse,
+    ExclusionResponse,
+    PreviewedCredit,
+)
 from garant.errors import Conflict, InvalidRequest, NotFound
-from garant.events import DowntimeExcluded, ExclusionWithdrawn
+from garant.events import DowntimeCorrected, DowntimeExcluded, ExclusionWithdrawn
 from garant.terms import Terms
-from garant.time import DAY, HOUR, MINUTE, Instant
+from garant.time import DAY, HOUR, MINUTE, Instant, format_instant
 from services.audit.figures.present_timelines import lasting_until
 from services.audit.previews.on_replica import preview_credits
 from services.audit.replay.replica import JournalReplica
@@ -22,16 +27,66 @@ from services.sla.projections.measures.subscriptions import all_targets
 from services.sla.projections.measures.timeline import Exclusion, Timeline, TimelineState, spans_between
 from services.status.page.history.component_states import public_id
 from services.status.page.history.projection import PageProjection, ProjectionState
-from services.status.registry.targets.api import describe_exclusion, request_author
-from services.status.registry.targets.target_view import TargetViews
-from services.status.runtime.event_publisher import EventPublisher, confirm_applied
+from services.status.registry.targets.api import TargetId
+from services.status.registry.targets.target_view import (
+    TargetViews,
+    describe_exclusion,
+)
+from services.status.runtime.event_publisher import (
+    EventPublisher,
+    confirm_applied,
+    request_author,
+    until_applied,
+)
 from shared.calendar import local_date
 from shared.clock import Clock
-from shared.requests.status.targets import DryRun, NewExclusion
+from shared.requests.status.targets import (
+    DryRun,
+    NewCorrection,
+    NewExclusion,
+)
 from shared.topics import UPTIME_CHANGES
 from shared.web.api import AnyId, IdempotencyKey
 
 _PATIENCE_S = 5.0
+
+
+def correction_routes(
+    projection: PageProjection, views: TargetViews, events: EventPublisher, clock: Clock
+) -> APIRouter:
+    """Builds the route that corrects. It is async, because only the event loop may read the projection."""
+    routes = APIRouter(tags=["targets"])
+
+    @routes.post(
+        "/targets/{target}/corrections", status_code=201, dependencies=events.in_turn(UPTIME_CHANGES)
+    )
+    async def correct(target: TargetId, new: NewCorrection) -> CorrectionResponse:
+        """Corrects the state of a target in the past. Uptime and credits are computed again at once."""
+        views.get(target, clock())
+        now = clock()
+        if not new.starts_at < new.ends_at <= now + MINUTE:
+            raise InvalidRequest("ends_at: it must lie after the start, and not in the future")
+        history = projection.state.targets.get(target)
+        stated = reversed(history.corrections if history else ())
+        overlapping = (one for one in stated if one.starts_at < new.ends_at and new.starts_at < one.ends_at)
+        last = next(overlapping, None)  # of overlapping corrections, the latest counts
+        if last and (last.starts_at, last.ends_at, last.state) == (new.starts_at, new.ends_at, new.state):
+            raise Conflict(f"{last.author} has corrected this already, at {format_instant(last.at)}")
+        event = DowntimeCorrected(
+            target,
+            Instant(new.starts_at),
+            Instant(new.ends_at),
+            new.state,
+            new.reason,
+            request_author(),
+            Instant(now),
+        )
+        await events.publish(event)
+        known = projection.state.targets
+        await until_applied(lambda: target in known and event in known[target].corrections)
+        return CorrectionResponse.model_validate(event)
+
+    return routes
 
 
 def exclusion_routes(
@@ -45,8 +100,7 @@ def exclusion_routes(
     routes, in_turn = APIRouter(tags=["targets"]), events.in_turn(UPTIME_CHANGES)
 
     def timeline(target: str) -> Timeline:
-        if views.find(target, clock()) is None:
-            raise NotFound(f"no target {target}; `garant target list` lists them")
+        views.get(target, clock())
         return known.timeline if (known := projection.state.targets.get(target)) else Timeline()
 
     async def preview(answer: ExclusionResponse, event: ExclusionEvent, asked: DryRun) -> ExclusionResponse:

@@ -20,11 +20,11 @@ from garant.time import Instant
 from services.status.page.history.projection import PageProjection
 from services.status.registry.locations.changes import apply_change, assign_target, unassign_targets
 from services.status.registry.locations.location_view import LocationViews
-from services.status.registry.targets.api import event_of, request_author
+from services.status.registry.targets.api import event_of
 from services.status.registry.targets.latest_results import LatestResults
 from services.status.registry.targets.target_locations import kafka_locations
 from services.status.registry.targets.target_view import TargetViews
-from services.status.runtime.event_publisher import EventPublisher, confirm_applied
+from services.status.runtime.event_publisher import EventPublisher, confirm_applied, request_author
 from shared.clock import Clock
 from shared.locations.formats import FORMATS
 from shared.locations.protocol import digest_token, new_token

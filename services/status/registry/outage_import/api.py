@@ -8,7 +8,7 @@ import asyncio
 from fastapi import APIRouter
 
 from garant.client.author import current_author
-from garant.errors import Conflict, InvalidRequest, NotFound
+from garant.errors import Conflict, InvalidRequest
 from garant.events import DowntimeCorrected, ImportBatch
 from garant.time import MINUTE, Instant
 from services.status.page.history.projection import PageProjection
@@ -37,8 +37,7 @@ def import_routes(
         at = now = clock()
         corrected: dict[str, CorrectionIndex] = {}
         for one in body.corrections:
-            if views.find(one.target, now) is None:
-                raise NotFound(f"no target {one.target}; `garant target list` lists them")
+            views.get(one.target, now)
             if not one.starts_at < one.ends_at <= now + MINUTE:
                 raise InvalidRequest("ends_at: it must lie after the start, and not in the future")
             history = projection.state.targets.get(one.target) or TargetHistory()

@@ -1,23 +1,18 @@
-"""The staff API for targets: listing, adding, changing and removing them, running trial probes, and
-correcting measurements."""
+"""The staff API for targets: listing, adding, changing and removing them, and running trial probes."""
 
 from __future__ import annotations
 
 import asyncio
 import secrets
 from collections import Counter
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from itertools import islice
 from typing import Annotated, Any
 
 from fastapi import APIRouter, Path, Query, Response
-from msgspec.structs import asdict
 
-from garant.client.author import current_author
 from garant.client.status.targets import (
     Condition,
-    CorrectionResponse,
-    ExclusionResponse,
     GroupResponse,
     LocationResponse,
     ProbingResponse,
@@ -26,10 +21,9 @@ from garant.client.status.targets import (
     TargetResponse,
     TrialResponse,
 )
-from garant.errors import Conflict, InvalidRequest, NotFound
+from garant.errors import Conflict, InvalidRequest
 from garant.events import DowntimeCorrected, TargetConfigured
-from garant.time import MINUTE, Instant, format_instant
-from services.sla.projections.measures.timeline import Exclusion
+from garant.time import format_instant
 from services.status.page.content.config import new_id
 from services.status.page.content.model import Figure, Month
 from services.status.page.history.projection import PageProjection
@@ -39,19 +33,29 @@ from services.status.registry.targets.checks import check_timeouts, describe_che
 from services.status.registry.targets.latest_results import LatestResults, Results
 from services.status.registry.targets.reference_hosts import reference_routes
 from services.status.registry.targets.target_locations import kafka_locations
-from services.status.registry.targets.target_view import TargetView, TargetViews, page_components
-from services.status.runtime.event_publisher import EventPublisher, confirm_applied, until_applied
+from services.status.registry.targets.target_view import (
+    TargetView,
+    TargetViews,
+    describe_exclusion,
+    page_components,
+)
+from services.status.runtime.event_publisher import (
+    EventPublisher,
+    confirm_applied,
+    request_author,
+    until_applied,
+)
 from shared.calendar import local_date
 from shared.clock import Clock
 from shared.locations.monitors import MONITOR_CHECK, without_monitors
-from shared.requests.status.targets import NewCorrection, NewTarget, TargetPage, TargetSettings, Trial
+from shared.requests.status.targets import NewTarget, TargetPage, TargetSettings, Trial
 from shared.targets.checks import TRIAL_PREFIX
 from shared.terms.versions import TermsVersions
-from shared.topics import PROBE_TARGETS, UPTIME_CHANGES
+from shared.topics import PROBE_TARGETS
 from shared.user_input.words import matches
 from shared.web.paging import PAGED, CutPage
 
-_TargetId = Annotated[str, Path(min_length=1, max_length=200)]
+TargetId = Annotated[str, Path(min_length=1, max_length=200)]
 _TrialId = Annotated[str, Path(pattern="^[0-9a-f]{1,40}$")]
 _RECENT_COUNTS = 10
 _TRIAL_INTERVAL_S = 120
@@ -73,10 +77,7 @@ def target_routes(
     routes.include_router(reference_routes(projection, results, events))
 
     def find(target: str) -> TargetView:
-        view = views.find(target, clock())
-        if view is None:
-            raise NotFound(f"no target {target}; `garant target list` lists them")
-        return view
+        return views.get(target, clock())
 
     def respond(view: TargetView) -> TargetResponse:
         return TargetResponse(**_target_fields(view, views.month(view.target, clock()), projection))
@@ -140,7 +141,7 @@ def target_routes(
         return [respond(view) for _, view in cut(rows, page, lambda row: row[0])]
 
     @routes.get("/targets/{target}")
-    async def show(target: _TargetId) -> TargetDetailsResponse:
+    async def show(target: TargetId) -> TargetDetailsResponse:
         """A target with its uptime, outages, corrections and exclusions."""
         view, now = find(target), clock()
         history = views.history(target, now)
@@ -186,14 +187,14 @@ def target_routes(
         return await configure(target, new)
 
     @routes.put("/targets/{target}", dependencies=events.in_turn(PROBE_TARGETS))
-    async def change(target: _TargetId, settings: TargetSettings) -> TargetResponse:
+    async def change(target: TargetId, settings: TargetSettings) -> TargetResponse:
         """Changes how a target is probed, and where the status page shows it. A check that is sent without
         `options` keeps its current options."""
         _check_not_in_file(find(target))
         return await configure(target, settings)
 
     @routes.delete("/targets/{target}", status_code=204, dependencies=events.in_turn(PROBE_TARGETS))
-    async def remove(target: _TargetId, force: bool = False) -> None:
+    async def remove(target: TargetId, force: bool = False) -> None:
         """Ends the probing of a target, and takes it off the status page. Its history and credits stay.
 
         If a subscription has the target today or later, the response is a 409. `force` skips that check, for
@@ -206,35 +207,6 @@ def target_routes(
             await events.publish_removal(PROBE_TARGETS, target, request_author())
             await until_applied(lambda: event_of(projection, target) is None)
         results.forget(target)
-
-    @routes.post(
-        "/targets/{target}/corrections", status_code=201, dependencies=events.in_turn(UPTIME_CHANGES)
-    )
-    async def correct(target: _TargetId, new: NewCorrection) -> CorrectionResponse:
-        """Corrects the state of a target in the past. Uptime and credits are computed again at once."""
-        find(target)
-        now = clock()
-        if not new.starts_at < new.ends_at <= now + MINUTE:
-            raise InvalidRequest("ends_at: it must lie after the start, and not in the future")
-        history = projection.state.targets.get(target)
-        stated = reversed(history.corrections if history else ())
-        overlapping = (one for one in stated if one.starts_at < new.ends_at and new.starts_at < one.ends_at)
-        last = next(overlapping, None)  # of overlapping corrections, the latest counts
-        if last and (last.starts_at, last.ends_at, last.state) == (new.starts_at, new.ends_at, new.state):
-            raise Conflict(f"{last.author} has corrected this already, at {format_instant(last.at)}")
-        event = DowntimeCorrected(
-            target,
-            Instant(new.starts_at),
-            Instant(new.ends_at),
-            new.state,
-            new.reason,
-            request_author(),
-            Instant(now),
-        )
-        await events.publish(event)
-        known = projection.state.targets
-        await until_applied(lambda: target in known and event in known[target].corrections)
-        return CorrectionResponse.model_validate(event)
 
     @routes.post("/trials", status_code=201)
     async def begin_trial(new: Trial) -> TrialResponse:
@@ -264,16 +236,6 @@ def target_routes(
         return TrialResponse(trial=trial, results=result_responses(results.of(TRIAL_PREFIX + trial)))
 
     return routes
-
-
-def request_author() -> str:
-    """Returns the author of the current request, or "api" if the caller named nobody."""
-    return current_author() or "api"
-
-
-def describe_exclusion(id: str, exclusion: Exclusion, warnings: Iterable[str] = ()) -> ExclusionResponse:
-    """An exclusion as staff see it, with its author and all its subscriptions."""
-    return ExclusionResponse.model_validate(asdict(exclusion) | {"exclusion": id, "warnings": [*warnings]})
 
 
 def _probed_fields(trial: Trial, before: TargetConfigured | None = None) -> dict[str, Any]:

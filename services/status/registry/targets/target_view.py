@@ -7,12 +7,17 @@ from collections.abc import Callable, Iterable
 from typing import Literal
 
 from msgspec import Struct
-from msgspec.structs import replace
+from msgspec.structs import asdict, replace
 
-from garant.client.status.targets import Condition
+from garant.client.status.targets import (
+    Condition,
+    ExclusionResponse,
+)
+from garant.errors import NotFound
 from garant.events import Check, TargetConfigured, TargetDeclared
 from garant.time import DAY, MINUTE, SECOND
 from services.audit.figures.measured_outages import MeasuredOutage
+from services.sla.projections.measures.timeline import Exclusion
 from services.status import metrics
 from services.status.page.content.config import ComponentConfig
 from services.status.page.content.model import Component, Month
@@ -83,6 +88,12 @@ class TargetViews:
         self._projection, self._results = projection, results
         self._silent_after_ms = silent_after_ms
         self._listed: tuple[object, list[TargetView]] = None, []
+
+    def get(self, target: str, now_ms: int) -> TargetView:
+        """Like `find`, but raises NotFound."""
+        if (view := self.find(target, now_ms)) is None:
+            raise NotFound(f"no target {target}; `garant target list` lists them")
+        return view
 
     def find(self, target: str, now_ms: int) -> TargetView | None:
         state = self._projection.state
@@ -249,3 +260,8 @@ def _state_of(history: TargetHistory | None, silent_before: int) -> tuple[Condit
     while index and timeline.states[index - 1] == timeline.states[-1]:
         index -= 1
     return Condition(timeline.states[-1]), timeline.changed_at[index], as_of
+
+
+def describe_exclusion(id: str, exclusion: Exclusion, warnings: Iterable[str] = ()) -> ExclusionResponse:
+    """An exclusion as staff see it, with its author and all its subscriptions."""
+    return ExclusionResponse.model_validate(asdict(exclusion) | {"exclusion": id, "warnings": [*warnings]})
