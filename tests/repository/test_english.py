@@ -9,8 +9,8 @@ import pytest
 
 SERVICES = Path(__file__).parents[2] / "services"
 CONSOLE = sorted(SERVICES.glob("console/templates/*/en.toml"))
-STATUS_PAGE = [SERVICES / "status/pages/translations/en.toml"]
-EMAILS = [SERVICES / "support/email/templates/en.toml"]
+STATUS_PAGE = [SERVICES / "status/page/rendering/translations/en.toml"]
+EMAILS = [SERVICES / "support/mail/templates/en.toml"]
 TERMS = SERVICES.parent / "shared/terms/wording/translations/en.toml"
 EVERYWHERE = [*CONSOLE, *STATUS_PAGE, *EMAILS, SERVICES / "billing/invoices/documents/locales/en.toml", TERMS]
 

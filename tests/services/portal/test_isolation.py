@@ -6,7 +6,6 @@ import base64
 import io
 import os
 import re
-from pathlib import Path
 from types import SimpleNamespace
 from urllib.parse import quote, unquote, urlsplit
 
@@ -24,6 +23,7 @@ from services.billing.credits.claims.store import list_claims
 from services.console.screens.credits.customer_page import link_address
 from services.status.page.text_watcher import WrittenTexts
 from tests.cli.kit.commands import TOKEN, serve_api
+from tests.kit.source_files import ROOT
 from tests.kit.waiting import eventually
 from tests.services.console.kit.console import form_token, new_console
 from tests.services.console.kit.console import sign_in as sign_staff_in
@@ -246,6 +246,16 @@ def calls(portal, monkeypatch):
     return made
 
 
+def list_portal_routers(node):
+    """The routers that this piece of code puts below `/portal`."""
+    if isinstance(node, ast.FunctionDef) and node.name == "list_portal_routes":
+        return node.body[-1].value.elts
+    called = ast.unparse(node.func) if isinstance(node, ast.Call) else ""
+    if called == "add_portal_routes":
+        return [one for one in node.args[1:] if not isinstance(one, ast.Starred)]
+    return node.args if called.endswith(".portal_routes.append") else []
+
+
 def test_every_route_is_tried_here(services):
     assert list_routes(new_portal().app) == PAGES.keys() | OPEN_PAGES | NEW_TICKET_PAGES
     for service, api in services.apis.items():
@@ -253,12 +263,13 @@ def test_every_route_is_tried_here(services):
         found = {route for route in list_routes(api) if " /portal" in route}
         assert found == known | (SIGN_IN_API if service == "support" else set())
     wired = {}
-    for path in (Path(__file__).parents[3] / "services").rglob("*.py"):
+    for path in (ROOT / "services").rglob("*.py"):
         source = path.read_text()
-        for node in ast.walk(ast.parse(source if "add_portal_routes(" in source else "")):
-            if isinstance(node, ast.Call) and ast.unparse(node.func) == "add_portal_routes":
-                names = [ast.unparse(one).partition("(")[0] for one in node.args[1:]]
-                wired[path.parent.name] = sorted([*wired.get(path.parent.name, []), *names])
+        service = path.relative_to(ROOT).parts[1].replace("audit", "status")
+        for node in ast.walk(ast.parse(source if "portal_routes" in source else "")):
+            if routers := list_portal_routers(node):
+                names = [ast.unparse(one).partition("(")[0] for one in routers]
+                wired[service] = sorted([*wired.get(service, []), *names])
     assert wired == WIRED
 
 

@@ -34,7 +34,7 @@ MICROSOFT |= {"oauth_client_secret": "s"}
 @pytest.fixture
 def far_away(monkeypatch):
     """Loopback counts as another machine."""
-    for module in ("email.sending.smtp_session", "email.imap.imap_folder", "inbox.diagnose_mail"):
+    for module in ("mail.sending.smtp_session", "mail.imap.imap_folder", "tickets.inbox.diagnose_mail"):
         monkeypatch.setattr(f"services.support.{module}.is_this_machine", lambda _: False)
 
 

@@ -15,8 +15,15 @@ from tests.services.status.kit.sites import DAY, HOUR, MINUTE, ms
 
 SOURCES = "\n".join(
     file.read_text()
-    for folder in ("pages", "pages.templates", "subscribers", "incidents", "terms")
-    for file in files(f"services.status.{folder}").iterdir()
+    for folder in (
+        "rendering",
+        "rendering.templates",
+        "subscribers",
+        "subscribers.webhooks",
+        "incidents",
+        "history",
+    )
+    for file in files(f"services.status.page.{folder}").iterdir()
     if file.name.endswith((".py", ".html"))
 )
 
