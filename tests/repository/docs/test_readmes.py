@@ -1,4 +1,4 @@
-"""The README of each service, and those of `shared` and `garant`, are maps of their folders."""
+"""The README of each service, and those of `cli`, `shared` and `garant`, are maps of their folders."""
 
 import re
 
@@ -9,7 +9,12 @@ from tests.kit.source_files import ROOT
 
 @pytest.mark.parametrize(
     "readme",
-    sorted([*ROOT.glob("services/*/README.md"), ROOT / "shared/README.md", ROOT / "garant/README.md"]),
+    sorted(
+        [
+            *ROOT.glob("services/*/README.md"),
+            *(ROOT / name / "README.md" for name in ("cli", "shared", "garant")),
+        ]
+    ),
     ids=lambda path: path.parent.name,
 )
 def test_it_lists_every_package_and_nothing_that_is_gone(readme):
