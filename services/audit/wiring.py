@@ -9,6 +9,8 @@ from fastapi import APIRouter
 
 from services.audit.budgets.api import account_budget_routes, budget_routes, keep_budgets
 from services.audit.budgets.budget_book import BudgetBook
+from services.audit.changes.api import change_routes
+from services.audit.changes.recent_changes import RecentChanges
 from services.audit.evidence.api import Sign, evidence_routes, portal_evidence_routes
 from services.audit.evidence.builder import EvidenceBuilder
 from services.audit.figures.api import account_routes, consequence_routes, late_fact_routes
@@ -44,6 +46,7 @@ class Audit:
         self._report = ReportStore(self.replica)
         self.budgets = BudgetBook(self.replica)
         self._evidence = EvidenceBuilder(kafka, self.replica)
+        self.changes = RecentChanges(kafka, clock)
 
     def list_tasks(self) -> dict[str, Task]:
         return {
@@ -58,6 +61,7 @@ class Audit:
         return [
             account_routes(replica, clock, sign, targets.name, targets.read_spans, targets.is_gone),
             late_fact_routes(replica),
+            change_routes(self.changes),
             consequence_routes(replica, clock, targets.read_spans),
             expected_credit_routes(replica, clock),
             report_routes(self._report, clock),

@@ -104,6 +104,7 @@ async def _run(process: Process, config: PageConfig) -> None:
     process.routes.extend(audit.list_routes(targets, page.signer.sign, config.url))
     process.portal_routes.extend(audit.list_portal_routes(targets, page.signer.sign, config.url))
     tasks.lasting.update(audit.list_tasks())
+    tasks.add_side_task("changes", audit.changes.follow)
     tasks.add_side_task(
         "gauges", keep_gauges, page.consumer, page.projection, registry.targets, audit.budgets, clock
     )

@@ -38,14 +38,17 @@ class TopicReplaced(Exception):
 class TopicFollower:
     """Reads all partitions of some topics. `caught_up` is True once all records that existed when Kafka was
     reached are handled. `problem` says why no records arrive, or is None. `reached_at` is when Kafka last
-    answered (ms). `partitions` has each topic's number of partitions, once known."""
+    answered (ms). `partitions` has each topic's number of partitions, once known. A partition without a
+    position is read from its beginning, or with `from_end` from its end."""
 
-    def __init__(self, kafka: KafkaSettings, client_id: str, topics: Sequence[Topic], clock: Clock) -> None:
+    def __init__(
+        self, kafka: KafkaSettings, client: str, topics: Sequence[Topic], clock: Clock, from_end: bool = False
+    ) -> None:
         self.caught_up = False
         self.problem: str | None = None
         self.reached_at = 0
         self.partitions: dict[Topic, int] = {}
-        self._kafka, self._client_id, self._clock = kafka, client_id, clock
+        self._kafka, self._client_id, self._clock, self._from_end = kafka, client, clock, from_end
         self._topics = {kafka.topic(topic): topic for topic in topics}
         self._positions: dict[str, int] = {}
         self._ends: dict[TopicPartition, int] = {}
@@ -160,6 +163,8 @@ class TopicFollower:
         firsts = await reader.consumer.beginning_offsets(partitions)
         ends: dict[TopicPartition, int] = await reader.consumer.end_offsets(partitions)
         for partition, end in ends.items():
+            if self._from_end:
+                self._positions.setdefault(self._name(partition), end)
             self._check_position(partition, end)
             if firsts[partition] > self._position(partition):
                 log.error(

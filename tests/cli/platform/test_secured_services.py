@@ -61,8 +61,10 @@ from shared.topics import (
     SLA_STATE,
     SUBSCRIPTION_EVENTS,
     TERMS_EVENTS,
+    TICKET_EVENTS,
     TOPICS,
     UPTIME_CHANGES,
+    Topic,
 )
 from tests.cli.kit.allowed_operations import GROUPS, readable, refused, usable_groups, writable
 from tests.cli.kit.running import run
@@ -356,9 +358,13 @@ def stop_and_take_watched_topics(secure: SecureKafka, installation: SecuredServi
 
 
 def take_watched_topics(secure: SecureKafka, installation: SecuredServices, service: str) -> None:
+    take_topics(secure, installation, service, *ACCESS[service].watches)
+
+
+def take_topics(secure: SecureKafka, installation: SecuredServices, service: str, *topics: Topic) -> None:
     settings = secure.super_user(installation.prefix)
     admin = KafkaAdminClient(bootstrap_servers=secure.plain)
-    for topic in ACCESS[service].watches:
+    for topic in topics:
         named = ResourcePatternFilter(
             ResourceType.TOPIC, settings.topic(topic), ACLResourcePatternType.LITERAL
         )
@@ -416,6 +422,30 @@ def test_status_has_figures_with_the_permissions_of_before_an_upgrade_and_says_o
     (line,) = [line for line in page.log.read_text().splitlines() if SLA_STATE.name in line]
     assert "garant platform permissions --apply" in line
     assert "status.kafka.away" not in page.log.read_text()
+
+
+def test_status_serves_its_page_without_a_topic_of_the_live_updates_and_says_once_which_it_lacks(
+    secure: SecureKafka, installation: SecuredServices, tmp_path: Path
+) -> None:
+    page = StatusPage(tmp_path, **secure.environment("status", installation.prefix))
+    lacking = f"to read {installation.prefix}{TICKET_EVENTS.name}"
+    try:
+        page.start()
+        page.wait_until_ready()
+        page.stop()
+        take_topics(secure, installation, "status", TICKET_EVENTS)
+        as_status = secure.settings("status", installation.prefix)
+        eventually(lambda: not asyncio.run(readable(as_status))[as_status.topic(TICKET_EVENTS)])
+        page.start()
+        page.wait_until_ready()
+        eventually(lambda: lacking in page.ask("GET", "/changes").text)
+        secure.grant_permissions(installation.prefix)
+        eventually(lambda: page.ask("GET", "/changes").status_code == 200)
+    finally:
+        page.stop()
+        secure.grant_permissions(installation.prefix)
+    (line,) = [line for line in page.log.read_text().splitlines() if lacking in line]
+    assert "garant platform permissions --apply" in line
 
 
 async def test_a_service_that_is_refused_for_a_while_logs_when_it_began_and_ended(

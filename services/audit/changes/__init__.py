@@ -1,0 +1,1 @@
+"""What has changed on the topics lately, for the live updates of the console's pages."""

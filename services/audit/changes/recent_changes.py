@@ -1,0 +1,97 @@
+"""Follows the new records on the topics, and remembers which subjects and ids they concern.
+
+A cursor holds the next offset of each partition. So it means the same to every instance, also after a
+restart, and the service keeps nothing about its clients.
+"""
+
+import asyncio
+from collections import deque
+from contextlib import suppress
+
+import msgspec
+
+from garant.client.status.changes import Changes
+from garant.errors import Unavailable
+from shared import topics
+from shared.clock import Clock
+from shared.kafka.topic_follower import Records, TopicFollower
+from shared.settings import KafkaSettings
+
+SUBJECTS = {
+    topics.TICKET_EVENTS: "tickets",
+    topics.DEADLINES: "tickets",
+    topics.SUBSCRIPTION_EVENTS: "subscriptions",
+    topics.QUOTA: "quota",
+    topics.MONTHS: "months",
+    topics.CREDITS: "credits",
+    topics.PROBE_TARGETS: "targets",
+    topics.UPTIME_CHANGES: "targets",
+    topics.TERMS_EVENTS: "terms",
+}
+"""For each topic, the subject that its events change. Pages follow subjects to know when to reload."""
+_UNIMPORTANT = ("TargetObserved", "TargetsObserved")
+"""Events that say only that nothing has changed."""
+_MAX_EVENTS = 100
+_WAIT_S = 1.0
+"""How long a request waits for a change. It is short, because both sides finish a request before stopping."""
+
+
+class _Event(msgspec.Struct):
+    """The type and ids of an event. Pages use the ids to decide whether a change concerns them."""
+
+    type: str = ""
+    account: str | None = None
+    subscription: str | None = None
+    ticket: str | None = None
+    target: str | None = None
+
+
+class RecentChanges:
+    """Keeps the offsets and ids of the last `_MAX_EVENTS` events of each partition."""
+
+    def __init__(self, kafka: KafkaSettings, clock: Clock) -> None:
+        self._follower = TopicFollower(kafka, "garant-status-changes", list(SUBJECTS), clock, from_end=True)
+        self._positions: dict[str, int] = {}
+        self._events: dict[str, deque[tuple[int, _Event]]] = {}
+        self._news = asyncio.Event()
+
+    async def follow(self) -> None:
+        """Reads the topics until it is cancelled. Raises TopicReplaced, and must then be run again."""
+        self._positions, self._events = {}, {}
+        try:
+            await self._follower.run(self._positions, self._note, self._begin, retry_s=2, check_every_s=10)
+        finally:
+            self._follower.forget()
+
+    async def wait(self, cursor: str) -> Changes:
+        """The changes after `cursor`, waiting briefly for one. Raises Unavailable while no records arrive."""
+        if not self._find(cursor):
+            with suppress(TimeoutError):
+                await asyncio.wait_for(self._news.wait(), _WAIT_S)
+        if self._follower.problem or not self._follower.caught_up:
+            raise Unavailable(self._follower.problem or "The status service is starting or stopping.")
+        return Changes(subjects=self._find(cursor), cursor=msgspec.json.encode(self._positions).decode())
+
+    def _find(self, cursor: str) -> dict[str, list[str]]:
+        known: dict[str, int] = {}
+        with suppress(msgspec.DecodeError):
+            known = msgspec.json.decode(cursor, type=dict[str, int])
+        subjects, found = {topic.name: subject for topic, subject in SUBJECTS.items()}, dict[str, set[str]]()
+        for partition, events in self._events.items():
+            for event in (event for offset, event in events if offset >= known.get(partition, 0)):
+                ids = filter(None, (event.account, event.subscription, event.ticket, event.target))
+                found.setdefault(subjects[partition.partition("/")[0]], set()).update(ids)
+        return {subject: sorted(ids) for subject, ids in found.items()}
+
+    def _begin(self) -> None:
+        """Counts the last record before our start as a change: a client may have missed it meanwhile."""
+        for partition in self._positions.keys() - self._events.keys():
+            self._events[partition] = deque([(self._positions[partition] - 1, _Event())], _MAX_EVENTS)
+
+    def _note(self, records: Records) -> None:
+        for topic, record in records:
+            with suppress(msgspec.DecodeError, UnicodeDecodeError):
+                if (event := msgspec.json.decode(record.value or b"", type=_Event)).type not in _UNIMPORTANT:
+                    self._events[f"{topic.name}/{record.partition}"].append((record.offset, event))
+                    self._news.set()  # wakes the requests that wait now
+                    self._news.clear()
