@@ -78,7 +78,7 @@ def build_app(
     key = service_token(SESSION_KEY, settings.session_key, home)
     issuer = "email" if settings.email_sign_in else settings.oidc_issuer
     console = Console(settings, Sessions(key, settings.secure, clock, issuer), clock)
-    live = LiveUpdates(kafka, read_counters)
+    live = LiveUpdates(read_counters)
 
     @contextlib.asynccontextmanager
     async def lifespan(_app: FastAPI) -> AsyncIterator[None]:

@@ -1,53 +1,23 @@
 """Tells open pages by server-sent events what has changed, so that they reload that part.
 
-Only new records on the topics are read, and only as a signal: pages get their data from the services. Some
-changes, such as a quarantined email, are on no topic. For these, the services' counters are polled while a
-browser is connected.
+While a browser is connected, the status service is asked which subjects have new events. These are only a
+signal: pages get their data from the services. Some changes, such as a quarantined email, are on no topic.
+For these, the services' counters are polled.
 """
 
 from __future__ import annotations
 
 import asyncio
-import logging
 from collections.abc import AsyncGenerator, Callable, Mapping
 
 import msgspec
 import structlog
-from msgspec import Struct
 
+from garant.client import STATUS
+from garant.client.status.changes import GET_CHANGES
 from garant.errors import OperatorError
-from shared.kafka.idle_fetches import LONG_WAIT_MS
-from shared.kafka.reconnect import Reconnector
-from shared.kafka.topic_reader import KafkaRecord, follow_partitions, list_partitions
-from shared.settings import KafkaSettings
-from shared.topics import (
-    CREDITS,
-    DEADLINES,
-    MONTHS,
-    PROBE_TARGETS,
-    QUOTA,
-    SUBSCRIPTION_EVENTS,
-    TERMS_EVENTS,
-    TICKET_EVENTS,
-    UPTIME_CHANGES,
-)
 
 log = structlog.get_logger()
-
-SUBJECTS = {
-    TICKET_EVENTS: "tickets",
-    DEADLINES: "tickets",
-    SUBSCRIPTION_EVENTS: "subscriptions",
-    QUOTA: "quota",
-    MONTHS: "months",
-    CREDITS: "credits",
-    PROBE_TARGETS: "targets",
-    UPTIME_CHANGES: "targets",
-    TERMS_EVENTS: "terms",
-}
-"""For each topic, the subject that its events change. Pages follow subjects to know when to reload."""
-_UNIMPORTANT = ("TargetObserved", "TargetsObserved")
-"""Events that say only that nothing has changed."""
 
 _GATHER_S = 0.3
 """How long to collect changes before sending them. It also lets the services process the event first."""
@@ -58,26 +28,15 @@ _ALIVE_S = 15.0
 _IDS_MOST = 100
 
 
-class _Subject(Struct):
-    """The type and ids of an event. Pages use the ids to decide whether a change concerns them."""
-
-    type: str = ""
-    account: str | None = None
-    subscription: str | None = None
-    ticket: str | None = None
-    target: str | None = None
-
-
 class LiveUpdates:
     """Pushes changes to browsers. `read_counters` is polled in a thread, and returns a value for each
     subject. When a value changes, the pages that follow its subject reload."""
 
-    def __init__(self, kafka: KafkaSettings, read_counters: Callable[[], Mapping[str, object]]) -> None:
-        logging.getLogger("aiokafka").setLevel(logging.CRITICAL)  # it logs each failed attempt
-        self._kafka, self._read_counters = kafka, read_counters
+    def __init__(self, read_counters: Callable[[], Mapping[str, object]]) -> None:
+        self._read_counters = read_counters
         self._browsers: set[asyncio.Queue[bytes]] = set()
         self._changed: dict[str, set[str]] = {}
-        self._something = asyncio.Event()
+        self._something, self._connected = asyncio.Event(), asyncio.Event()
         self._loop: asyncio.AbstractEventLoop | None = None
 
     def announce(self, subject: str, *ids: str | None) -> None:
@@ -91,16 +50,17 @@ class LiveUpdates:
             self._loop.call_soon_threadsafe(self.announce, subject, *ids)
 
     async def run(self) -> None:
-        """Reads topics and counters, and sends what has changed, until it is cancelled."""
+        """Polls changes and counters, and sends what has changed, until it is cancelled."""
         self._loop = asyncio.get_running_loop()
         async with asyncio.TaskGroup() as tasks:
-            for task in (self._read_topics(), self._poll_counters(), self._send()):
+            for task in (self._poll_changes(), self._poll_counters(), self._send()):
                 tasks.create_task(task)
 
     async def stream(self, is_open: Callable[[], bool]) -> AsyncGenerator[bytes]:
         """Yields the server-sent events for one browser, for as long as `is_open()` is true."""
         messages: asyncio.Queue[bytes] = asyncio.Queue(maxsize=100)
         self._browsers.add(messages)
+        self._connected.set()
         try:
             yield b"retry: 1000\n\n"
             while is_open():
@@ -125,33 +85,24 @@ class LiveUpdates:
                 if not browser.full():  # a stalled browser reloads everything when it reconnects
                     browser.put_nowait(message)
 
-    async def _read_topics(self) -> None:
-        def warn(problem: str) -> None:
-            log.warning("console.kafka.away", error=problem, next="pages are reloaded each minute")
-
-        await Reconnector(self._kafka, _RETRY_S, warn).run(self._consume)
-
-    async def _consume(self) -> None:
-        subjects = {self._kafka.topic(topic): subject for topic, subject in SUBJECTS.items()}
-        async with follow_partitions(self._kafka, "garant-console") as reader:
-            partitions = await list_partitions(reader.consumer, subjects)
-            if missing := subjects.keys() - {partition.topic for partition in partitions}:
-                raise OperatorError(
-                    f"these topics do not exist, or may not be read: {', '.join(sorted(missing))}"
-                )
-            reader.consumer.assign(partitions)
-            reader.assign(await reader.end_offsets())
-            while True:
-                for record in await reader.fetch(LONG_WAIT_MS):
-                    self._announce_record(subjects[record.topic], record)
-
-    def _announce_record(self, subject: str, record: KafkaRecord) -> None:
-        try:
-            event = msgspec.json.decode(record.value or b"", type=_Subject)
-        except msgspec.DecodeError, UnicodeDecodeError:
-            return
-        if event.type not in _UNIMPORTANT:
-            self.announce(subject, event.account, event.subscription, event.ticket, event.target)
+    async def _poll_changes(self) -> None:
+        """Keeps its cursor while no browser is connected or status is away, so that no change is missed."""
+        cursor, is_away = "", False
+        while True:
+            if not self._browsers:
+                self._connected.clear()
+                await self._connected.wait()
+            try:
+                changes = await asyncio.to_thread(STATUS.call, GET_CHANGES, after=cursor, timeout_s=5)
+            except OperatorError as error:
+                if not is_away:
+                    log.warning("console.kafka.away", error=str(error), next="pages are reloaded each minute")
+                is_away = True
+            else:
+                cursor, is_away = changes.cursor, False
+                for subject, ids in changes.subjects.items():
+                    self.announce(subject, *ids)
+            await asyncio.sleep(_RETRY_S if is_away else _GATHER_S / 3)  # spares status in a mass of events
 
     async def _poll_counters(self) -> None:
         known: Mapping[str, object] = {}
