@@ -11,6 +11,7 @@ from contextlib import AbstractContextManager
 from functools import partial
 from importlib import import_module
 from importlib.metadata import version
+from inspect import signature
 from pathlib import Path
 from typing import Any
 
@@ -83,7 +84,7 @@ def _add_service(service: str, what: str, package: str = "") -> None:
     def run(port: int | None) -> None:
         settings, serve = _load_service(service, package, port)
         _identify(service, getattr(settings, "instance", ""), traced=service not in _UNTRACED)
-        with _watch_certificates({service: settings}):
+        with _watch_certificates({service: (settings, serve)}):
             asyncio.run(serve())
 
 
@@ -92,33 +93,35 @@ def shared_services() -> None:
     """Run the SLA, billing, support, status and console services in one process, for `garant up`."""
     loaded = {name: _load_service(name, f"services.{name}") for name in SHARING_SERVICES}
     _identify("services", traced=False)
-    with _watch_certificates({name: settings for name, (settings, _) in loaded.items()}):
+    with _watch_certificates(loaded):
         services = {name: serve() for name, (_, serve) in loaded.items()}
         asyncio.run(serve_together(services, HomeSettings().home / "logs"))
 
 
 def _load_service(service: str, package: str, port: int | None = None) -> tuple[Any, partial[Any]]:
-    """Returns the service's settings, and the coroutine function that runs it."""
+    """Returns the service's settings, and the coroutine function that runs it. The settings of Kafka and the
+    home folder are read only for a service whose `serve` takes them."""
     with hide_package("pygments"):  # Alembic's templates would load it, to colour their errors
         serve = import_module(f"{package}.app").serve
     settings_class = getattr(import_module(f"{package}.settings"), f"{service.title()}Settings")
     settings = settings_class() if port is None else settings_class(port=port)
-    home = [] if service in ("sla", "receiver") else [HomeSettings().home]  # these two have no files
-    return settings, partial(serve, settings, KafkaSettings(), *home)
+    readers: dict[str, Any] = {"kafka": KafkaSettings, "home": lambda: HomeSettings().home}
+    taken = {name: read() for name, read in readers.items() if name in signature(serve).parameters}
+    return settings, partial(serve, settings, **taken)
 
 
-def _watch_certificates(services: dict[str, Any]) -> AbstractContextManager[None]:
+def _watch_certificates(services: dict[str, tuple[Any, partial[Any]]]) -> AbstractContextManager[None]:
     from shared.security.certificate_watch import watch_certificates
     from shared.service.certificates import list_common_sources
 
     sources = []
-    for service, settings in services.items():
+    for service, (settings, serve) in services.items():
         database = settings.database_url.get_secret_value() if hasattr(settings, "database_url") else ""
-        sources += list_common_sources(service, KafkaSettings(), database)
+        sources += list_common_sources(service, serve.keywords.get("kafka"), database)
     if "support" in services:
         from services.support.mail.server_certificates import list_mail_servers
 
-        sources += list_mail_servers(services["support"])
+        sources += list_mail_servers(services["support"][0])
     return watch_certificates(lambda: sources)
 
 

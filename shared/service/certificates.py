@@ -27,7 +27,7 @@ def list_common_sources(
     service: str, kafka: KafkaSettings | None, database_url: str = ""
 ) -> list[CertificateSource]:
     """Lists the certificates of Kafka and the database, and those that environment variables name."""
-    own = (f"GARANT_{service.upper()}_", "GARANT_KAFKA_OAUTH_")
+    own = (f"GARANT_{service.upper()}_", *(["GARANT_KAFKA_OAUTH_"] if kafka else []))
     sources: list[CertificateSource] = [
         CertificateFile(name, Path(value), is_chain="_CLIENT_" in name)
         for name, value in os.environ.items()
