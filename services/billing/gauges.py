@@ -12,8 +12,8 @@ from sqlalchemy import Connection, Engine, func, select, true
 from garant.events.billing import GOODWILL
 from garant.time import Instant, seconds_since
 from services.billing import metrics
+from services.billing.credits.conflicting import count_quarantined
 from services.billing.credits.holds.release import list_held_credits
-from services.billing.credits.quarantine import count_quarantined
 from services.billing.credits.sums import UNCLAIMED_CREDITS, WRITTEN_OFF_CREDITS, is_expired
 from services.billing.invoices.undelivered import list_undelivered
 from services.billing.invoices.unsettled import Unsettled, list_unsettled

@@ -42,15 +42,15 @@ from garant.time import Instant
 from services.billing.credits.balances import CreditBalance, LedgerEntry, ReviewReason, compute_balances
 from services.billing.credits.claims.coverage import apply_claims, publish_claimed
 from services.billing.credits.claims.deadlines import keep_deadline, read_deadlines
-from services.billing.credits.conditions import read_conditions
+from services.billing.credits.conflicting import quarantine_credit, resolve_quarantined
 from services.billing.credits.earlier_reviews import keep_reviews
 from services.billing.credits.events import publish_all_approved, publish_approved
 from services.billing.credits.holds.imported import find_imported, lower_paid_before, mark_imported
 from services.billing.credits.holds.reasons import find_review_reasons
 from services.billing.credits.limits import CreditLimits, GrantedToday, LimitCheck, check_limits
-from services.billing.credits.quarantine import quarantine_credit, resolve_quarantined
 from services.billing.credits.restated import RESTATED, find_restated, hold_restated
 from services.billing.credits.restored_events import book_restored_events
+from services.billing.credits.restrictions import read_conditions
 from services.billing.credits.write_offs.amounts import plan_reversals
 from services.billing.credits.write_offs.declines import adjust_declines, find_replacements, lower_decline
 from services.billing.credits.write_offs.entries import IS_DECLINE, book_write_offs, find_written_off

@@ -18,7 +18,7 @@ from garant.events.codec import decode_credit
 from garant.events.restatements import is_restatement
 from garant.money import format_amount
 from garant.time import Instant
-from services.billing.credits.quarantine import quarantine_credit
+from services.billing.credits.conflicting import quarantine_credit
 from services.billing.tables import credit_reviews, ledger_entries, quarantine
 from shared.database import upsert_all
 

@@ -29,8 +29,8 @@ from services.billing.invoices.store import Invoice, read_document, read_invoice
 from services.billing.invoices.undelivered import follow_deliveries
 from services.billing.tables import credit_notes, invoice_emails, invoices, voids
 from shared.database import SENDING, read_transaction, write_transaction
-from shared.database.handover import keep_handing_over
 from shared.database.leader_election import leadership
+from shared.database.peer_queue import keep_handing_over
 from shared.database.queues import is_not_set_aside, report_failure, setting_aside
 from shared.requests.support.invoice_email import InvoiceEmail
 from shared.web.peer_client import PeerClient, Refusal

@@ -22,7 +22,7 @@ from services.status.alerts.store import oldest_waiting
 from services.status.page.history.ticket_events import STALE_MS
 from services.status.tables import alerts
 from shared.database import Clock, read_transaction, write_transaction
-from shared.database.handover import keep_handing_over
+from shared.database.peer_queue import keep_handing_over
 from shared.database.queues import is_not_set_aside, is_outage, rest_until_work, setting_aside
 from shared.web.peer_client import PeerAway, PeerClient, Refusal
 

@@ -26,7 +26,7 @@ from services.status.page.incidents.outage_rule import MAX_UNNOTICED_MS, NEAR_MS
 from services.status.page.text_watcher import TextWatcher
 from services.status.runtime.pauses import with_pauses
 from shared.clock import Clock
-from shared.database.handover import keep_handing_over
+from shared.database.peer_queue import keep_handing_over
 from shared.requests.support.outages import DownTarget, Downtime, RecentIncident, RecentOutages
 from shared.web.peer_client import PeerAway, PeerClient
 

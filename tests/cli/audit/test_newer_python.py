@@ -22,12 +22,12 @@ from garant.events.codec import decode_credit, decode_emitted_event, decode_entr
 from garant.money import Amount, format_amount
 from services.audit.explanations.quick_explanation import explain_progressively
 from services.billing.credits.balances import compute_balances
+from services.billing.credits.conflicting import list_quarantined
 from services.billing.credits.events import record_use
 from services.billing.credits.holds.release import list_held_credits
 from services.billing.credits.holds.store import store_closed_months
 from services.billing.credits.ledger import ReceivedCredit, book_credits, book_quarantined, read_entries
 from services.billing.credits.limits import CreditLimits
-from services.billing.credits.quarantine import list_quarantined
 from services.billing.restore.database import BILLING_DATABASE, book_lost_credits
 from services.billing.tables import closed_months, credit_events, unbooked_events
 from services.sla.runtime.newer_python import acceptance_may_differ, find_divergence

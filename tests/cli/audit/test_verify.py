@@ -19,7 +19,7 @@ from cli.audit.checks.advice import WHAT_TO_DO
 from cli.main import app
 from garant.events import EmittedEvent, JournalPosition
 from garant.events.codec import encode
-from services.billing.credits.quarantine import quarantine_credit, resolve_quarantined
+from services.billing.credits.conflicting import quarantine_credit, resolve_quarantined
 from services.sla.projections.engine.history import History
 from services.sla.projections.engine.sla_projection import SlaProjection
 from shared.database import write_transaction

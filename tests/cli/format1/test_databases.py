@@ -39,7 +39,7 @@ from cli.format1.old_topics import NotConverted
 from garant.events.codec import Undecodable, decode_credit, decode_emitted_event, decode_event
 from garant.time import HOUR, MINUTE
 from services.billing import api as billing_api
-from services.billing.credits.quarantine import quarantine_credit
+from services.billing.credits.conflicting import quarantine_credit
 from services.billing.settings import BillingSettings
 from services.status import api as status_api
 from services.status.page.incidents.store import all_incidents_since

@@ -19,7 +19,7 @@ from services.billing import metrics
 from services.billing.tables import BILLING_DATABASE
 from shared.conditions.watch import ConditionWatch
 from shared.database import open_engine, queues, write_transaction
-from shared.database.handover import keep_handing_over
+from shared.database.peer_queue import keep_handing_over
 from shared.database.queues import (
     back_off,
     is_not_set_aside,

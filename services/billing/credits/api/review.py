@@ -12,9 +12,9 @@ from sqlalchemy import Engine, Row, func, select
 from garant.client.billing.credits import HeldCreditResponse, QuarantinedCreditResponse, ReleasedResponse
 from garant.client.billing.invoices import UnsettledResponse
 from garant.money import parse_amount
+from services.billing.credits.conflicting import list_quarantined, resolve_quarantined
 from services.billing.credits.holds.release import HeldCredit, list_held_credits, release_credits
 from services.billing.credits.ledger import book_quarantined
-from services.billing.credits.quarantine import list_quarantined, resolve_quarantined
 from services.billing.credits.sums import HELD_CREDITS
 from services.billing.invoices.unsettled import list_unsettled
 from services.billing.runtime.change_cache import ChangeCache

@@ -17,7 +17,7 @@ from sqlalchemy import Connection, select
 
 from garant.events import Credit
 from garant.events.codec import decode_ledger_record
-from services.billing.credits.conditions import read_conditions
+from services.billing.credits.restrictions import read_conditions
 from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.tables import credit_conditions, ledger_entries
 from shared.calendar import local_date

@@ -19,7 +19,7 @@ from services.billing.customers.seller.ibans import IBAN_LOCK, record_ibans
 from services.billing.customers.seller.store import current_seller
 from services.billing.tables import iban_changes
 from shared.database import Clock, lock_name, read_transaction, write_transaction
-from shared.database.handover import keep_handing_over
+from shared.database.peer_queue import keep_handing_over
 from shared.database.queues import list_set_aside, setting_aside
 from shared.web.peer_client import PeerAway, PeerClient, Refusal
 

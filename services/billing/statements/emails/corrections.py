@@ -19,8 +19,8 @@ from services.billing.credits.quiet_period import find_quiet_periods
 from services.billing.customers.parties import InvoicingRules
 from services.billing.statements.credits import is_under_review
 from services.billing.statements.emails.changes import find_changes, summarize
-from services.billing.statements.emails.handover import ATTEMPT_MS
 from services.billing.statements.emails.statements import gather_final_statement, send_correction
+from services.billing.statements.emails.submission import ATTEMPT_MS
 from services.billing.statements.months import read_account_months
 from services.billing.statements.sources import Sources, StatusAway
 from services.billing.statements.statement import Statement

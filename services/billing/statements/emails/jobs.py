@@ -19,13 +19,13 @@ from services.billing.runtime.clock_jumps import check_clock
 from services.billing.settings import BillingSettings
 from services.billing.statements.emails.corrections import check_account
 from services.billing.statements.emails.credits import send_next_credits
-from services.billing.statements.emails.handover import OutboxBusy
 from services.billing.statements.emails.statements import (
     find_ended_month,
     queue_ended_months,
     send_next_statement,
 )
 from services.billing.statements.emails.store import queue_changed_accounts
+from services.billing.statements.emails.submission import OutboxBusy
 from services.billing.statements.sources import Sources, StatusAway
 from services.billing.statements.vendor_country import read_country_and_tax
 from services.billing.tables import credit_queue, statement_checks, statement_queue

@@ -26,8 +26,8 @@ from services.billing.credits.quiet_period import find_quiet_periods
 from services.billing.customers.email_switches import find_switched_on, lock_switches
 from services.billing.customers.parties import InvoicingRules
 from services.billing.statements.emails.changes import summarize
-from services.billing.statements.emails.handover import ATTEMPT_MS, hand_over, read_entered_at
 from services.billing.statements.emails.store import remember_statement
+from services.billing.statements.emails.submission import ATTEMPT_MS, hand_over, read_entered_at
 from services.billing.statements.months import AccountMonths, read_account_months
 from services.billing.statements.pdf import render_statement
 from services.billing.statements.sources import Sources

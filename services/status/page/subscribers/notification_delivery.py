@@ -44,9 +44,9 @@ from services.status.page.subscribers.posts import WITHDRAWAL, read_wording
 from services.status.page.subscribers.subscriptions import apply_opt_outs, delete_unconfirmed, read_languages
 from services.status.tables import notifications, subscribers, subscription_requests
 from shared.database import SENDING, Clock, read_transaction, write_transaction
-from shared.database.handover import keep_handing_over
 from shared.database.leader_election import leadership
 from shared.database.locks import TELLING_CUSTOMERS
+from shared.database.peer_queue import keep_handing_over
 from shared.database.queues import (
     is_not_set_aside,
     is_outage,

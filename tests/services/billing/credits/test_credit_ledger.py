@@ -10,7 +10,7 @@ from garant.errors import NotFound
 from garant.events import Credit
 from garant.events.codec import Undecodable, decode_credit, encode
 from garant.money import Amount
-from services.billing.credits.quarantine import list_quarantined, resolve_quarantined
+from services.billing.credits.conflicting import list_quarantined, resolve_quarantined
 from shared.database import write_transaction
 from tests.services.billing.kit.basics import CREDIT, ON_BOTH, Billing, book_credit, credit
 
