@@ -285,7 +285,7 @@ alerts = Table(
 """The alerts to staff of the last 30 days. `body` is the `StaffAlert` as JSON; `email` says what became of
 its emails, and `reason` why."""
 
-alert_checkpoints = Table(
+alert_bookmarks = Table(
     "alert_checkpoints",
     metadata,
     Column("cause", String(20), primary_key=True),
@@ -295,7 +295,7 @@ alert_checkpoints = Table(
     info=PRIMARY,
 )
 """The last alerted state of each target, ticket and subscription, so that no alert is sent twice. `value` is
-JSON, and `at` is when it was written."""
+JSON, and `at` is when it was written. The table's stored name has the older word for a bookmark."""
 
 conditions = Table(
     "conditions",

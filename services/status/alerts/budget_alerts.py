@@ -22,11 +22,11 @@ from services.audit.replay.replica import JournalReplica
 from services.sla.projections.measures.credit_amounts import clip, total_ms
 from services.status.alerts.recent_outages import TargetOutages
 from services.status.page.subscribers.bookmarks import (
+    Bookmarks,
     BudgetAlerted,
-    Checkpoints,
     Finding,
     Reached,
-    checkpoint_of,
+    bookmark_of,
     first_start,
 )
 
@@ -49,18 +49,18 @@ class BudgetWatch:
         self._known_since: dict[tuple[str, int], int] = {}
 
     def find_alerts(
-        self, targets: Sequence[TargetOutages], now: int, checkpoints: Checkpoints
+        self, targets: Sequence[TargetOutages], now: int, bookmarks: Bookmarks
     ) -> Iterator[Finding]:
         """Yields a finding for each crossed threshold. A budget that crossed both appears only under the
         higher one. Raises Unavailable."""
-        uncounted = {one.target: outages for one in targets if (outages := _uncounted(one, checkpoints))}
-        findings = list(_find_crossings(self._budgets.groups(), uncounted, now, checkpoints))
+        uncounted = {one.target: outages for one in targets if (outages := _uncounted(one, bookmarks))}
+        findings = list(_find_crossings(self._budgets.groups(), uncounted, now, bookmarks))
         yield from findings
         # Mark outages as counted only if no alert is pending: a held-back alert still needs its outage.
         if not findings and (counted := self._find_counted(uncounted, now)):
             yield Finding(counted)
 
-    def _find_counted(self, uncounted: Mapping[str, Sequence[MeasuredOutage]], now: int) -> Checkpoints:
+    def _find_counted(self, uncounted: Mapping[str, Sequence[MeasuredOutage]], now: int) -> Bookmarks:
         ends = ((target, one.ends_at) for target, outages in uncounted.items() for one in outages)
         self._known_since = {
             (target, at): self._known_since.get((target, at), now)
@@ -79,8 +79,8 @@ class BudgetWatch:
             return bool(lines) and all(line is not None and at in line.changed_at for line in lines)
 
 
-def _uncounted(target: TargetOutages, checkpoints: Checkpoints) -> list[MeasuredOutage]:
-    counted = checkpoint_of(checkpoints, "counted", target.target, Reached(0))
+def _uncounted(target: TargetOutages, bookmarks: Bookmarks) -> list[MeasuredOutage]:
+    counted = bookmark_of(bookmarks, "counted", target.target, Reached(0))
     return [one for one in target.outages if one.starts_at >= counted.at]
 
 
@@ -88,7 +88,7 @@ def _find_crossings(
     groups: Sequence[BudgetGroup],
     uncounted: Mapping[str, Sequence[MeasuredOutage]],
     now: int,
-    checkpoints: Checkpoints,
+    bookmarks: Bookmarks,
 ) -> Iterator[Finding]:
     crossed: dict[int, Affected] = {}
     causes: dict[int, dict[str, int]] = {}
@@ -99,11 +99,11 @@ def _find_crossings(
             continue
         starts = {name: uncounted[name][0].starts_at for name, _ in group.used_by if name in uncounted}
         starts |= {name: recent for name, at in (group.failed_at or {}).items() if at > recent}
-        since = max(min(starts.values(), default=now), first_start(checkpoints))
+        since = max(min(starts.values(), default=now), first_start(bookmarks))
         if not starts or percent <= _threshold(budget, total_ms(clip(budget.present.down_spans, 0, since))):
             continue
         for payer in group.payers:
-            alerted = checkpoint_of(checkpoints, "budget", payer.subscription, _NEVER_ALERTED)
+            alerted = bookmark_of(bookmarks, "budget", payer.subscription, _NEVER_ALERTED)
             # A threshold already alerted before this outage can be crossed again if a correction restored the
             # budget.
             if alerted.period != budget.period or alerted.percent < percent or alerted.at < since:

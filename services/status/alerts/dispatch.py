@@ -1,7 +1,7 @@
 """Finds the alerts to staff that are due, and queues them.
 
-An alert, its checkpoints and its webhook calls are stored in one transaction, under a lock that all instances
-share. While there is nothing new, checkpoints are read from memory and the database is not touched.
+An alert, its bookmarks and its webhook calls are stored in one transaction, under a lock that all instances
+share. While there is nothing new, bookmarks are read from memory and the database is not touched.
 
 Each kind of alert is computed in its own thread before that transaction, so a slow kind delays no other.
 """
@@ -36,12 +36,12 @@ from services.status.alerts.termination_alerts import TerminationWatch
 from services.status.alerts.ticket_alerts import find_ticket_alerts
 from services.status.page.history.projection import PageProjection
 from services.status.page.subscribers.bookmarks import (
-    Checkpoints,
+    Bookmarks,
     Finding,
     alert_id,
     note_first_start,
-    read_checkpoints,
-    write_checkpoints,
+    read_bookmarks,
+    write_bookmarks,
 )
 from services.status.page.subscribers.pacing import is_held_back, note_sent
 from services.status.runtime.pauses import with_pauses
@@ -59,7 +59,7 @@ _LOOK_EVERY = 10
 _PATIENCE_S = 1.0
 """How long the search for one kind of alert may delay the next kind. Alerts thus usually arrive in order."""
 
-_Finder = Callable[[Checkpoints], Iterable[Finding]]
+_Finder = Callable[[Bookmarks], Iterable[Finding]]
 
 
 class AlertDispatcher:
@@ -80,7 +80,7 @@ class AlertDispatcher:
         self._budget_watch = BudgetWatch(replica, budgets)
         self._termination_watch, self._read_spans = TerminationWatch(replica), read_spans
         self.quarantine = QuarantineWatch()
-        self._checkpoints: Checkpoints = {}
+        self._bookmarks: Bookmarks = {}
         self._searches: dict[str, asyncio.Task[None]] = {}
 
     async def run(self, is_up_to_date: Callable[[], bool], gather_s: float, beat: Callable[[], None]) -> None:
@@ -100,17 +100,17 @@ class AlertDispatcher:
             await asyncio.sleep(_CHECK_EVERY_S)
 
     def start(self) -> None:
-        """Loads the checkpoints. The very first start also records when alerting began. Raises DBAPIError."""
+        """Loads the bookmarks. The very first start also records when alerting began. Raises DBAPIError."""
         with write_transaction(self._engine) as connection:
             note_first_start(connection, self._clock())
-            self._checkpoints = read_checkpoints(connection)
+            self._bookmarks = read_bookmarks(connection)
 
     async def dispatch(self, patience_s: float | None = None) -> None:
         """Queues the alerts that are due. If finding one kind of alert takes longer than `patience_s`, that
         search continues in the background, and later calls skip the kind meanwhile. Raises DBAPIError."""
         state, now, targets = self._projection.state, self._clock(), list[TargetOutages]()
         try:
-            async for target in with_pauses(find_recent_outages(state, self._checkpoints, now)):
+            async for target in with_pauses(find_recent_outages(state, self._bookmarks, now)):
                 if target is not None:
                     targets.append(target)
         except Exception as error:  # ticket alerts do not need the outages
@@ -145,7 +145,7 @@ class AlertDispatcher:
 
     def _search(self, kind: str, find: _Finder, zone: str, now: int) -> None:
         try:
-            if _due(find, self._checkpoints, now):
+            if _due(find, self._bookmarks, now):
                 self._queue(find, zone, now)
         except Unavailable:
             return
@@ -154,7 +154,7 @@ class AlertDispatcher:
 
     def _queue(self, find: _Finder, zone: str, now: int) -> None:
         with read_transaction(self._engine) as connection:
-            before = read_checkpoints(connection)
+            before = read_bookmarks(connection)
         due = []
         for one in _due(find, before, now):
             with setting_aside(_QUEUE, alert_id(one)):
@@ -163,15 +163,15 @@ class AlertDispatcher:
         customers, queued = [_read_customer_names(about, deadline) for _, about in due], []
         with write_transaction(self._engine) as connection:
             lock_name(connection, "alerts")
-            checkpoints = read_checkpoints(connection)
+            bookmarks = read_bookmarks(connection)
             for (finding, about), names in zip(due, customers, strict=True):
-                is_overtaken = any(checkpoints.get(key) != before.get(key) for key in finding.checkpoints)
-                if is_overtaken or is_held_back(finding, checkpoints, now):
+                is_overtaken = any(bookmarks.get(key) != before.get(key) for key in finding.bookmarks)
+                if is_overtaken or is_held_back(finding, bookmarks, now):
                     continue  # another instance was quicker, and the next search finds the rest
                 with setting_aside(_QUEUE, alert_id(finding), connection):
-                    changed = dict(finding.checkpoints)
+                    changed = dict(finding.bookmarks)
                     if about is not None:
-                        changed |= note_sent(finding, checkpoints, now)
+                        changed |= note_sent(finding, bookmarks, now)
                         alert = StaffAlert(
                             alert=alert_id(finding),
                             at=self._clock(),
@@ -181,9 +181,9 @@ class AlertDispatcher:
                         )
                         queue_alert(connection, alert, self._console_url)
                         queued.append(alert)
-                    write_checkpoints(connection, changed, now)
-                    checkpoints |= changed
-        self._checkpoints = checkpoints
+                    write_bookmarks(connection, changed, now)
+                    bookmarks |= changed
+        self._bookmarks = bookmarks
         for alert in queued:
             log.info("status.alerted", alert=alert.alert, type=alert.about.type)
 
@@ -200,7 +200,7 @@ def _read_customer_names(about: AlertSubject | None, deadline: float) -> dict[st
     return names
 
 
-def _due(find: _Finder, checkpoints: Checkpoints, now: int) -> list[Finding]:
-    due = [one for one in find(checkpoints) if not is_held_back(one, checkpoints, now)]
+def _due(find: _Finder, bookmarks: Bookmarks, now: int) -> list[Finding]:
+    due = [one for one in find(bookmarks) if not is_held_back(one, bookmarks, now)]
     failed = set(list_set_aside(_QUEUE))
     return [one for one in due if alert_id(one) not in failed] if failed else due

@@ -20,10 +20,10 @@ from services.sla.projections.measures.credit_amounts import total_ms
 from services.status.alerts.budget_alerts import sum_credits
 from services.status.alerts.recent_outages import TargetOutages
 from services.status.page.subscribers.bookmarks import (
-    Checkpoints,
+    Bookmarks,
     Finding,
     Reached,
-    checkpoint_of,
+    bookmark_of,
     first_start,
 )
 
@@ -48,12 +48,12 @@ _Affected = list[tuple[_Threshold, BudgetGroup, Payer]]
 
 
 def find_outage_alerts(
-    targets: Sequence[TargetOutages], budgets: BudgetBook, now: int, checkpoints: Checkpoints
+    targets: Sequence[TargetOutages], budgets: BudgetBook, now: int, bookmarks: Bookmarks
 ) -> Iterator[Finding]:
     """Yields at most one finding, listing the subscriptions about to earn a credit. Raises Unavailable."""
     down = {one.target for one in targets if one.outages[-1].ends_at is None}
     affected: _Affected = []
-    began = first_start(checkpoints)
+    began = first_start(bookmarks)
     for group in budgets.groups() if down else ():
         budget = group.time_budget
         if not group.is_down or not budget.outage or down.isdisjoint(group.down_targets):
@@ -62,7 +62,7 @@ def find_outage_alerts(
             affected += [
                 (threshold, group, payer)
                 for payer in group.payers
-                if checkpoint_of(checkpoints, threshold.cause, payer.subscription, Reached(0)).at
+                if bookmark_of(bookmarks, threshold.cause, payer.subscription, Reached(0)).at
                 < budget.outage[0][0]
                 # Under `per-day`, a second outage on one date earns nothing. Nor does an outage beyond a cap.
                 and ((threshold.is_own and not payer.is_limited) or _credit(threshold, group, payer))

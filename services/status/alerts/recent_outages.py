@@ -21,10 +21,10 @@ from services.status.page.history.target_outages import (
 )
 from services.status.page.history.ticket_events import STALE_MS
 from services.status.page.subscribers.bookmarks import (
-    Checkpoints,
+    Bookmarks,
     Reached,
     TargetAlerted,
-    checkpoint_of,
+    bookmark_of,
     first_start,
 )
 from shared.terms.versions import TermsVersions
@@ -44,11 +44,11 @@ class TargetOutages(Struct, frozen=True):
 
 
 def find_recent_outages(
-    state: ProjectionState, checkpoints: Checkpoints, now: int
+    state: ProjectionState, bookmarks: Bookmarks, now: int
 ) -> Iterator[TargetOutages | None]:
     """Yields the targets with an outage that may still cause an alert. Also yields None after examining a
     target that needs no alert, so that the caller can pause."""
-    since = max(first_start(checkpoints), now - STALE_MS)
+    since = max(first_start(bookmarks), now - STALE_MS)
     changed = [
         (target, history)
         for target, history in state.targets.items()
@@ -56,7 +56,7 @@ def find_recent_outages(
     ]
     for target, history in changed:
         line = history.timeline
-        if _is_done(line, target, checkpoints) or _is_removed(state, target, line):
+        if _is_done(line, target, bookmarks) or _is_removed(state, target, line):
             yield None
         elif outages := _find_news(history, state.terms, since, now):
             failure = history.last_failure
@@ -73,11 +73,11 @@ def _is_removed(state: ProjectionState, target: str, line: Timeline) -> bool:
     return target not in state.configured and state.removed.get(target, 0) > changed_at
 
 
-def _is_done(line: Timeline, target: str, checkpoints: Checkpoints) -> bool:
+def _is_done(line: Timeline, target: str, bookmarks: Bookmarks) -> bool:
     if line.states[-1] != "up":
         return False
-    alerted = checkpoint_of(checkpoints, "target", target, TargetAlerted())
-    counted = checkpoint_of(checkpoints, "counted", target, Reached(0))
+    alerted = bookmark_of(bookmarks, "target", target, TargetAlerted())
+    counted = bookmark_of(bookmarks, "counted", target, Reached(0))
     return line.changed_at[-1] <= min(alerted.until, counted.at)
 
 

@@ -21,7 +21,7 @@ from garant.client.support.staff_alerts import (
 )
 from services.audit.figures.measured_outages import AFTER_MAINTENANCE_MS, MeasuredOutage
 from services.status.alerts.recent_outages import TargetOutages
-from services.status.page.subscribers.bookmarks import Checkpoints, Finding, TargetAlerted, checkpoint_of
+from services.status.page.subscribers.bookmarks import Bookmarks, Finding, TargetAlerted, bookmark_of
 from services.status.page.subscribers.pacing import SETTLED_MS, down_sort, is_third_outage
 
 FindDependents = Callable[[Collection[str]], Dependents | None]
@@ -29,11 +29,11 @@ _Change = tuple[AlertedTarget, TargetAlerted]
 
 
 def find_target_alerts(
-    targets: Sequence[TargetOutages], dependents: FindDependents, now: int, checkpoints: Checkpoints
+    targets: Sequence[TargetOutages], dependents: FindDependents, now: int, bookmarks: Bookmarks
 ) -> Iterator[Finding]:
     """Yields up to two findings: one for the targets that are back up, and one for those that are down."""
     every = (
-        _find_change(one, checkpoint_of(checkpoints, "target", one.target, TargetAlerted()), now)
+        _find_change(one, bookmark_of(bookmarks, "target", one.target, TargetAlerted()), now)
         for one in targets
     )
     changes = sorted(filter(None, every), key=_unplanned_first)
@@ -41,7 +41,7 @@ def find_target_alerts(
     for sort in ("target.up", "target.down"):
         if chosen := [each for each in changes if (each[1].down_at is None) == (sort == "target.up")]:
             reached = {("target", target.target): alerted for target, alerted in chosen}
-            told_until = (checkpoint_of(checkpoints, *key, TargetAlerted()).until for key in reached)
+            told_until = (bookmark_of(bookmarks, *key, TargetAlerted()).until for key in reached)
             pace = sort if sort == "target.up" else down_sort("target", told_until, now)
             yield Finding(reached, pace, partial(_describe, sort, [each[0] for each in chosen], dependents))
 
@@ -58,8 +58,8 @@ def _describe(
 
 
 def _find_change(target: TargetOutages, alerted: TargetAlerted, now: int) -> _Change | None:
-    """Compares the target's outages with the checkpoint `alerted`, which records what staff were told.
-    Returns the news and the next checkpoint, or None if nothing is new or this instance lags behind."""
+    """Compares the target's outages with the bookmark `alerted`, which records what staff were told.
+    Returns the news and the next bookmark, or None if nothing is new or this instance lags behind."""
     new = [
         one
         for one in target.outages

@@ -14,7 +14,7 @@ from services.audit.replay.replica import JournalReplica
 from services.sla.projections.engine.history import History
 from services.sla.projections.measures.availability import SubscriptionView
 from services.sla.projections.measures.credit_keys import granted_credits
-from services.status.page.subscribers.bookmarks import Checkpoints, Finding, Reached
+from services.status.page.subscribers.bookmarks import Bookmarks, Finding, Reached
 
 
 class TerminationWatch:
@@ -36,12 +36,12 @@ class TerminationWatch:
         if any(isinstance(one, MonthClosed) and one.may_terminate for one in emitted):
             self._settled = None
 
-    def find_alerts(self, now: int, checkpoints: Checkpoints) -> Iterator[Finding]:
+    def find_alerts(self, now: int, bookmarks: Bookmarks) -> Iterator[Finding]:
         """Yields one finding for all new rights to terminate, if there are any. Raises Unavailable."""
         if self._settled == self._replica.generation or self._spans is None:
             return
         with self._replica.reading() as histories:
-            if not (gained := dict(_find_new_rights(histories.values(), self._spans, now, checkpoints))):
+            if not (gained := dict(_find_new_rights(histories.values(), self._spans, now, bookmarks))):
                 self._settled = self._replica.generation
                 return
         latest = {(one.account, one.subscription): one for one in gained.values()}
@@ -54,9 +54,9 @@ class TerminationWatch:
 
 
 def _find_new_rights(
-    histories: Iterable[History], spans: Sequence[ReportedSpan], now: int, checkpoints: Checkpoints
+    histories: Iterable[History], spans: Sequence[ReportedSpan], now: int, bookmarks: Bookmarks
 ) -> Iterator[tuple[tuple[str, str], AlertedRight]]:
-    """Yields checkpoint key and right for each recent right to terminate that has not been alerted yet.
+    """Yields bookmark key and right for each recent right to terminate that has not been alerted yet.
     Subscriptions that have ended are left out."""
     for history in histories:
         months = recent_months(now, history.terms.zone)
@@ -67,7 +67,7 @@ def _find_new_rights(
                 key = "termination", f"{name}/{month}"
                 view = SubscriptionView(subscription, history.targets, history.terms)
                 if (
-                    key not in checkpoints
+                    key not in bookmarks
                     and now < view.window_end
                     and (right := termination_right(view, month))
                 ):

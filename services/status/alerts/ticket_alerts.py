@@ -11,10 +11,10 @@ from services.audit.figures.responses import promised_due_at
 from services.audit.replay.replica import JournalReplica
 from services.status.page.history.ticket_events import STALE_MS, UrgentTicket
 from services.status.page.subscribers.bookmarks import (
-    Checkpoints,
+    Bookmarks,
     Finding,
     Reached,
-    checkpoint_of,
+    bookmark_of,
     first_start,
 )
 
@@ -22,14 +22,14 @@ _MOST_TICKETS = 2_000  # more might not fit into a request to support
 
 
 def find_ticket_alerts(
-    urgent: Mapping[str, UrgentTicket], replica: JournalReplica, now: int, checkpoints: Checkpoints
+    urgent: Mapping[str, UrgentTicket], replica: JournalReplica, now: int, bookmarks: Bookmarks
 ) -> Iterator[Finding]:
     """Yields a single alert that covers all recent urgent tickets not yet reported. Raises Unavailable."""
-    since = max(first_start(checkpoints), now - STALE_MS)
+    since = max(first_start(bookmarks), now - STALE_MS)
     found = {
         key: ticket
         for key, one in urgent.items()
-        if one.at > max(since, checkpoint_of(checkpoints, "ticket", key, Reached(0)).at)
+        if one.at > max(since, bookmark_of(bookmarks, "ticket", key, Reached(0)).at)
         and (ticket := _look_up(one, replica))
     }
     if found:

@@ -20,7 +20,7 @@ from shared.terms.versions import TermsVersions
 
 _CLOCK_ERROR_MS = 5 * MINUTE
 """A state dated further in the future is ignored for now. An alert about it would move the target's
-checkpoint into the future, and so hide all outages until then."""
+bookmark into the future, and so hide all outages until then."""
 
 
 class CoveringMaintenance(Struct, frozen=True):

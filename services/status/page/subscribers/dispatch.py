@@ -28,10 +28,10 @@ from services.status.page.subscribers.announcements import (
     group_for_email,
 )
 from services.status.page.subscribers.bookmarks import (
-    Checkpoints,
+    Bookmarks,
     TargetAlerted,
-    read_checkpoints,
-    write_checkpoints,
+    read_bookmarks,
+    write_bookmarks,
 )
 from services.status.page.subscribers.customer_posts import (
     FindParts,
@@ -71,7 +71,7 @@ class Dispatcher:
     ) -> None:
         self._engine, self._clock, self._find_parts, self._private = engine, clock, find_parts, private
         self._known: set[str] = set()
-        self._checkpoints: Checkpoints = {}
+        self._bookmarks: Bookmarks = {}
 
     def dispatch(self, site: Site) -> int:
         """Announces the news on `site`, and returns the number of new announcements.
@@ -95,24 +95,24 @@ class Dispatcher:
         seen = {*(one.key for one in found), *components, *posts, *edits}
         # An incident update that has left the page may have been withdrawn.
         lacks_update = any("incident/" in key for key in self._known - seen)
-        if seen - self._known or lacks_update or any(find_messages(site, changes, self._checkpoints, now)):
+        if seen - self._known or lacks_update or any(find_messages(site, changes, self._bookmarks, now)):
             with write_transaction(self._engine) as connection:
                 lock_name(connection, "announcements")
                 found = [mark_overrun_end(connection, one) for one in found if one.key not in self._known]
                 keys = {one.key for one in found} | (components - self._known)
                 fresh = _note(connection, site, found, keys, changes, now)
-                checkpoints = read_checkpoints(connection)
-                # A component gets its checkpoint with its first new change, so its past is not announced.
+                bookmarks = read_bookmarks(connection)
+                # A component gets its bookmark with its first new change, so its past is not announced.
                 changed = {
                     ("component", one.components[0])
                     for one in fresh
                     if isinstance(one.subject, ConditionChange) and not one.subject.planned
                 }
-                reached: Checkpoints = dict.fromkeys(changed - checkpoints.keys(), TargetAlerted())
-                messages = list(find_messages(site, changes, {**checkpoints, **reached}, now))
+                reached: Bookmarks = dict.fromkeys(changed - bookmarks.keys(), TargetAlerted())
+                messages = list(find_messages(site, changes, {**bookmarks, **reached}, now))
                 for message in messages:
-                    reached = {**reached, **message.checkpoints}
-                write_checkpoints(connection, reached, now)
+                    reached = {**reached, **message.bookmarks}
+                write_bookmarks(connection, reached, now)
                 _queue(connection, site, fresh, messages, now)
                 if self._find_parts is not None:
                     unseen = [news for key, news in posts.items() if key not in self._known]
@@ -121,7 +121,7 @@ class Dispatcher:
                 drop_withdrawn(connection, now)
                 _delete_old(connection, now)
                 failpoint("status.dispatch.queued")
-            self._checkpoints = {**checkpoints, **reached}
+            self._bookmarks = {**bookmarks, **reached}
         self._known = seen
         for one in fresh:
             ANNOUNCEMENTS.labels(one.kind).inc()

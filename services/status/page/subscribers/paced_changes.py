@@ -1,7 +1,7 @@
 """Rate-limits messages about components that go down and up, with the same rules as alerts to staff.
 
 Delayed messages are not queued. Instead, each dispatch compares the page with what was already announced.
-Each component has two checkpoints for this (times in ms):
+Each component has two bookmarks for this (times in ms):
 - "component": `until` is the last announced change's time. `down_at` is set while it is announced as down.
 - "message": the number of the last message about the component.
 """
@@ -19,11 +19,11 @@ from services.sla.projections.measures.timeline import NEVER
 from services.status.page.content.model import ConditionChange, Site
 from services.status.page.subscribers.announcements import Announcement, UpsAndDowns
 from services.status.page.subscribers.bookmarks import (
-    Checkpoints,
+    Bookmarks,
     Finding,
     Reached,
     TargetAlerted,
-    checkpoint_of,
+    bookmark_of,
 )
 from services.status.page.subscribers.pacing import (
     SETTLED_MS,
@@ -43,12 +43,12 @@ PREFIX = "condition/"
 class PacedMessage(Struct, frozen=True):
     """One message about components that all went down, or all came up. `number` identifies it: its time, made
     unique. `changes` is keyed by component id. `previous_numbers` maps every component of the page to the
-    last earlier message about that component, or to 0. `checkpoints` must be stored with the message."""
+    last earlier message about that component, or to 0. `bookmarks` must be stored with the message."""
 
     number: int
     changes: Mapping[str, Announcement]
     previous_numbers: Mapping[str, int]
-    checkpoints: Checkpoints
+    bookmarks: Bookmarks
 
     def select(self, chosen: Sequence[str] | None, since: int) -> tuple[tuple[Announcement, ...], set[int]]:
         """Filters this message for a subscriber who has followed the `chosen` components (None: all) since
@@ -61,14 +61,14 @@ class PacedMessage(Struct, frozen=True):
 
 
 def find_messages(
-    site: Site, ups_and_downs: UpsAndDowns, checkpoints: Checkpoints, now: int
+    site: Site, ups_and_downs: UpsAndDowns, bookmarks: Bookmarks, now: int
 ) -> Iterator[PacedMessage]:
     """The messages that are due: one for the components that are back up, one for those that are down."""
-    previous = {id: checkpoint_of(checkpoints, "message", id, Reached(0)).at for id in site.components}
+    previous = {id: bookmark_of(bookmarks, "message", id, Reached(0)).at for id in site.components}
     announcements: dict[Condition, dict[str, Announcement]] = {}
     told_until, told_next = dict[str, int](), dict[str, TargetAlerted]()
     for id, component in site.components.items():
-        if not isinstance(told := checkpoints.get(("component", id)), TargetAlerted):
+        if not isinstance(told := bookmarks.get(("component", id)), TargetAlerted):
             continue
         change = _change_to_tell(_without_maintenance(site, ups_and_downs.get(id, ())), told.until, now)
         is_down, at = change is not None and change.condition is Condition.DOWN, change.at if change else 0
@@ -88,8 +88,8 @@ def find_messages(
     for condition, changes in announcements.items():
         sort = down_sort("component", (told_until[id] for id in changes), now)
         pace = Finding({}, "component.up" if condition is Condition.UP else sort)
-        if not is_held_back(pace, checkpoints, now):
-            number, reached = max(now, max(previous.values()) + 1), dict(note_sent(pace, checkpoints, now))
+        if not is_held_back(pace, bookmarks, now):
+            number, reached = max(now, max(previous.values()) + 1), dict(note_sent(pace, bookmarks, now))
             for id in changes:
                 reached |= {("component", id): told_next[id], ("message", id): Reached(number)}
             yield PacedMessage(number, changes, previous, reached)

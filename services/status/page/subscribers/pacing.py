@@ -7,7 +7,7 @@ from collections.abc import Iterable, Sequence
 
 from garant.client.support.staff_alerts import SETTLED_MINUTES
 from garant.time import HOUR, MINUTE
-from services.status.page.subscribers.bookmarks import Checkpoints, Finding, RecentAlerts, checkpoint_of
+from services.status.page.subscribers.bookmarks import Bookmarks, Finding, RecentAlerts, bookmark_of
 from shared.alerts.pacing import BURST, is_flooding
 
 SETTLED_MS = SETTLED_MINUTES * MINUTE
@@ -27,9 +27,9 @@ def down_sort(cause: str, told_until: Iterable[int], now: int) -> str:
     return f"{cause}.down" if min(told_until) < now - HOUR else f"{cause}.down again"
 
 
-def is_held_back(finding: Finding, checkpoints: Checkpoints, now: int) -> bool:
+def is_held_back(finding: Finding, bookmarks: Bookmarks, now: int) -> bool:
     """Whether the finding's alert must wait, because alerts of its sort were sent too recently."""
-    times = checkpoint_of(checkpoints, "sent", finding.sort, RecentAlerts()).times
+    times = bookmark_of(bookmarks, "sent", finding.sort, RecentAlerts()).times
     if not times:
         return False
     if finding.outage_at is not None and finding.outage_at <= times[-1] and now - times[-1] < SAME_OUTAGE_MS:
@@ -37,7 +37,7 @@ def is_held_back(finding: Finding, checkpoints: Checkpoints, now: int) -> bool:
     return is_flooding(times, now)
 
 
-def note_sent(finding: Finding, checkpoints: Checkpoints, now: int) -> Checkpoints:
-    """Returns the checkpoint which records that an alert of the finding's sort was sent at `now`."""
-    times = checkpoint_of(checkpoints, "sent", finding.sort, RecentAlerts()).times
+def note_sent(finding: Finding, bookmarks: Bookmarks, now: int) -> Bookmarks:
+    """Returns the bookmark which records that an alert of the finding's sort was sent at `now`."""
+    times = bookmark_of(bookmarks, "sent", finding.sort, RecentAlerts()).times
     return {("sent", finding.sort): RecentAlerts((*times, now)[-BURST:])}

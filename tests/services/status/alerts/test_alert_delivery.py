@@ -275,7 +275,7 @@ def test_an_alert_or_a_chat_that_fails_unexpectedly_holds_up_no_other(engine, su
     here = AlertingStatus(engine, started())
     here.down()
     with monkeypatch.context() as patched:
-        break_for(patched, dispatch, "write_checkpoints", "")
+        break_for(patched, dispatch, "write_bookmarks", "")
         assert here.alerts() == []
     retry_set_aside()
     (first,) = here.alerts(only="target")

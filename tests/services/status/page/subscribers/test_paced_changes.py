@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from garant.time import DAY, HOUR, MINUTE, SECOND, format_instant
 from services.status.page.content.model import ComponentOutage
 from services.status.page.subscribers import dispatch
-from services.status.tables import alert_checkpoints
+from services.status.tables import alert_bookmarks
 from shared.database import write_transaction
 from tests.kit.waiting import until
 from tests.services.status.kit.basics import (
@@ -119,11 +119,11 @@ async def test_an_incident_does_not_wait_for_changes_to_gather(engine, monkeypat
         await asyncio.wait({task})
 
 
-def test_an_outage_from_before_the_checkpoints_gets_its_end_however_long_it_lasts(engine):
+def test_an_outage_from_before_the_bookmarks_gets_its_end_however_long_it_lasts(engine):
     page = Page(engine, "api")
     page.turn(DOWN, "api")
     with write_transaction(engine) as connection:
-        connection.execute(alert_checkpoints.delete())  # 0.4.0 kept none for components
+        connection.execute(alert_bookmarks.delete())  # 0.4.0 kept none for components
     page.restarts = True
     page.wait(100 * DAY)
     page.turn(UP, "api")
