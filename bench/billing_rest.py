@@ -183,7 +183,7 @@ class _Billing:
         """Starts the service; `others` is the URL of the stand-in for the services that it calls."""
         self._home.mkdir(exist_ok=True)
         with self._database() as engine:
-            _hand_over_transfers(engine, invoiced_by, self._home / "credits.csv")
+            _send_transfers(engine, invoiced_by, self._home / "credits.csv")
             _finish_first_work(engine)
         settings = {
             "DATABASE_URL": self._url,
@@ -284,7 +284,7 @@ async def _publish_last_events(kafka: KafkaSettings, engine: Engine) -> None:
                 outbox.mark_sent(connection, [event.sequence], wall_clock)
 
 
-def _hand_over_transfers(engine: Engine, invoiced_by: InvoicedBy, sheet: Path) -> None:
+def _send_transfers(engine: Engine, invoiced_by: InvoicedBy, sheet: Path) -> None:
     """Lets the other system have the open credits. A file and a webhook have their turns spread over a
     quarter of an hour; Stripe is not asked about a credit before its invoice is due."""
     c, now = credit_transfers.c, wall_clock()
@@ -311,7 +311,7 @@ def _finish_first_work(engine: Engine) -> None:
 
 
 class _NothingNew(BaseHTTPRequestHandler):
-    """Support, which has no bounced email, and accepts the names that billing hands over."""
+    """Support, which has no bounced email, and accepts the names that billing sends."""
 
     def do_GET(self) -> None:
         self._answer(b"[]")

@@ -36,7 +36,7 @@ _SECRET_ROWS = (
 
 def find_urls(home: Path) -> dict[DatabaseConfig, str]:
     """Returns each database's URL, in the order for a backup. Support is dumped last, so that its dump has
-    every email that the other services have handed over to it."""
+    every email that the other services have submitted to it."""
     configs = (BILLING_DATABASE, STATUS_DATABASE, SUPPORT_DATABASE)
     return {one: os.environ.get(one.setting) or f"sqlite:///{home / one.name}.db" for one in configs}
 

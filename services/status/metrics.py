@@ -101,7 +101,7 @@ NOTIFICATIONS_WAITING = _gauge(
 )
 NOTIFICATIONS = _counter(
     "notifications",
-    "Notifications handed over to the support service, by result: accepted, refused, bouncing.",
+    "Notifications submitted to the support service, by result: accepted, refused, bouncing.",
     "result",
     *("accepted", "refused", "bouncing"),
 )

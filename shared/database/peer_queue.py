@@ -13,7 +13,7 @@ from shared.web.peer_client import PeerAway
 log = structlog.get_logger()
 
 
-async def keep_handing_over(
+async def run_peer_queue(
     queue: str,
     send: Callable[[], Awaitable[object]],
     beat: Callable[[], None],

@@ -34,7 +34,7 @@ from services.billing.transfers.connectors.registry import (
     InvoicedBy,
     open_connector,
 )
-from services.billing.transfers.store import NO_CONNECTOR, count_untraced, list_deducted, list_handed_over
+from services.billing.transfers.store import NO_CONNECTOR, count_untraced, list_deducted, list_sent
 from shared.database import read_transaction
 from shared.locales.plurals import plural
 
@@ -124,12 +124,12 @@ def check_deductions(billing: Engine, invoiced_by: InvoicedBy, today: date | Non
     """
     today = today or datetime.now(UTC).date()
     with read_transaction(billing) as connection:
-        deducted, handed_over = list_deducted(connection), list_handed_over(connection)
+        deducted, sent = list_deducted(connection), list_sent(connection)
         untraced = count_untraced(connection)
         ended = {
             id for id, one in read_subscriptions(connection).items() if one.ends_on and one.ends_on <= today
         }
-    systems = _Systems(invoiced_by, len({one.account for one in (*deducted, *handed_over)}))
+    systems = _Systems(invoiced_by, len({one.account for one in (*deducted, *sent)}))
     differences: list[Difference] = []
     compared, unchecked = Counter[str](), Counter[tuple[str, str]]()
     for transfer in deducted:
@@ -149,7 +149,7 @@ def check_deductions(billing: Engine, invoiced_by: InvoicedBy, today: date | Non
                 unchecked["payout", str(reason)] += 1
             else:
                 differences += [_difference("unpaid-credit", transfer, one) for one in advice if one]
-    for transfer in handed_over:
+    for transfer in sent:
         differences += _find_stranded(systems, transfer, transfer.amount, but=invoiced_by)
         if transfer.system not in (None, invoiced_by):
             try:

@@ -30,7 +30,7 @@ from services.billing.invoices.undelivered import follow_deliveries
 from services.billing.tables import credit_notes, invoice_emails, invoices, voids
 from shared.database import SENDING, read_transaction, write_transaction
 from shared.database.leader_election import leadership
-from shared.database.peer_queue import keep_handing_over
+from shared.database.peer_queue import run_peer_queue
 from shared.database.queues import is_not_set_aside, report_failure, setting_aside
 from shared.requests.support.invoice_email import InvoiceEmail
 from shared.web.peer_client import PeerClient, Refusal
@@ -71,7 +71,7 @@ async def send_invoice_emails(
         return has_sent
 
     async with leadership(engine, SENDING, _CHECK_EVERY_S, beat):
-        await keep_handing_over(_QUEUE, send, beat, wait_for_emails, _RETRY_S)
+        await run_peer_queue(_QUEUE, send, beat, wait_for_emails, _RETRY_S)
 
 
 async def send_next(engine: Engine, support: PeerClient) -> bool:
@@ -84,11 +84,11 @@ async def send_next(engine: Engine, support: PeerClient) -> bool:
     if email is None:
         return False
     with setting_aside(_QUEUE, email.number):
-        await _hand_over(engine, support, email)
+        await _submit(engine, support, email)
     return True
 
 
-async def _hand_over(engine: Engine, support: PeerClient, email: InvoiceEmail | _Document) -> None:
+async def _submit(engine: Engine, support: PeerClient, email: InvoiceEmail | _Document) -> None:
     if not isinstance(email, InvoiceEmail):
         await support.call(ERASE_INVOICE_EMAILS, email.account)
         await asyncio.to_thread(_store_result, engine, email.number, {"problem": "forgotten"}, is_erased=True)

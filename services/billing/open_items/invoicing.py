@@ -16,7 +16,7 @@ from services.billing.customers.seller.issuer_times import read_other_times
 from services.billing.invoices.import_holds import read_holds
 from services.billing.invoices.invoiced_terms import read_terms_of_all
 from services.billing.invoices.schedule import read_uninvoiced_terms
-from services.billing.open_items.uncharged import Handover, Invoicing
+from services.billing.open_items.uncharged import Cutover, Invoicing
 from services.billing.subscriptions.state import Subscription
 from services.billing.tables import IS_NOT_USAGE, invoice_starts, invoices, subscription_events
 
@@ -28,7 +28,7 @@ def read_invoicing(
     invoiced, uninvoiced = read_terms_of_all(connection, some), read_uninvoiced_terms(connection, some)
     other_times = read_other_times(connection, credits_only=rules.credits_only)
     holds = read_holds(connection, some)
-    handovers = _read_handovers(connection, some)
+    cutovers = _read_cutovers(connection, some)
     started_at, changed_at, ended_at = _read_times(connection, some)
     found, first_invoice_at = {}, connection.scalar(select(func.min(invoices.c.issued_at)))
     for id in some:
@@ -38,7 +38,7 @@ def read_invoicing(
         found[id] = Invoicing(
             terms,
             () if rules.credits_only else set(again),
-            handovers[id],
+            cutovers[id],
             holds[id].imported_on if id in holds and holds[id].decision != "released" else date.min,
             first_invoice_at,
             started_at[id],
@@ -51,15 +51,15 @@ def read_invoicing(
     return found
 
 
-def _read_handovers(connection: Connection, some: Mapping[str, Subscription]) -> dict[str, list[Handover]]:
-    found, restored = defaultdict[str, list[Handover]](list), set[str]()
+def _read_cutovers(connection: Connection, some: Mapping[str, Subscription]) -> dict[str, list[Cutover]]:
+    found, restored = defaultdict[str, list[Cutover]](list), set[str]()
     c = invoice_starts.c
     query = select(c.subscription, c.invoice_from, c.set_at).where(c.subscription.in_(some))
     for id, invoice_from, set_at in connection.execute(query.order_by(c.sequence)):
         if invoice_from is None:
             restored.add(id)
             continue
-        found[id].append(Handover(invoice_from, None if id in restored else set_at))
+        found[id].append(Cutover(invoice_from, None if id in restored else set_at))
         restored.discard(id)
     return found
 

@@ -168,9 +168,9 @@ def _list_refunds(connection: Connection, among: Among) -> Iterator[Item]:
 
 def _list_differences(connection: Connection, rules: InvoicingRules, among: Among) -> Iterator[Item]:
     """Yields the results of `find_differences` as items."""
-    handed_over = select(invoice_starts.c.subscription)
+    with_cutover = select(invoice_starts.c.subscription)
     changed = select_with_event(SubscriptionChanged).where(
-        subscription_events.c.subscription.in_(handed_over)
+        subscription_events.c.subscription.in_(with_cutover)
     )
     voided = select(invoices.c.subscription).join(voids)
     other_times, c = read_other_times(connection, credits_only=rules.credits_only), subscription_events.c

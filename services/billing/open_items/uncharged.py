@@ -33,7 +33,7 @@ class Difference(Struct, frozen=True):
     end: date
 
 
-class Handover(Struct, frozen=True):
+class Cutover(Struct, frozen=True):
     """Says that another system invoices the billing periods that begin before `invoice_from`. `at` is when
     staff said so (ms). It is None if a restore has lost that time, and Garant then assumes that the other
     system charged the price of each period's first day."""
@@ -49,7 +49,7 @@ class Invoicing(Struct, frozen=True):
     """The periods that have an invoice from Garant, by their first date."""
     to_come: Collection[date]
     """The first dates of the periods whose void invoice Garant will replace automatically."""
-    handovers: Sequence[Handover]
+    cutovers: Sequence[Cutover]
     imported_through: date
     """The day of the subscription's import, unless staff have left the periods up to that day to Garant."""
     first_invoice_at: int | None
@@ -65,11 +65,11 @@ class Invoicing(Struct, frozen=True):
     credits_only: bool
     zone: str
 
-    def find_handover(self, start: date) -> Handover | None:
-        """Returns the handover that left the billing period from `start` to another system, if any did."""
-        if start in self.invoiced or not self.handovers or start >= self.handovers[-1].invoice_from:
+    def find_cutover(self, start: date) -> Cutover | None:
+        """Returns the cutover that left the billing period from `start` to another system, if any did."""
+        if start in self.invoiced or not self.cutovers or start >= self.cutovers[-1].invoice_from:
             return None
-        return next(one for one in self.handovers if start < one.invoice_from)
+        return next(one for one in self.cutovers if start < one.invoice_from)
 
     def was_other(self, at: int) -> bool:
         return any(since < at < until for since, until in self.other_times)
@@ -77,23 +77,23 @@ class Invoicing(Struct, frozen=True):
     def is_left_behind(self, start: date) -> bool:
         """Whether the billing period from `start` was Garant's to invoice, and had no invoice yet when
         another system took over."""
-        due_at, handover = max(day_start(start, self.zone), self.started_at), self.find_handover(start)
+        due_at, cutover = max(day_start(start, self.zone), self.started_at), self.find_cutover(start)
         switched_at = next((since for since, _ in self.other_times if since >= due_at), None)
         if switched_at is None or self.was_other(due_at) or start in self.invoiced:
             return False
         if start <= self.imported_through or (self.first_invoice_at or maxsize) > switched_at:
             return False  # the other system has invoiced this customer, or all of them, all along
-        return self.credits_only if handover is None else (handover.at or 0) > switched_at
+        return self.credits_only if cutover is None else (cutover.at or 0) > switched_at
 
     def is_elsewhere(self, start: date) -> bool:
         """Whether another system invoices the billing period in service that begins on `start`."""
-        is_other = (self.credits_only and start not in self.invoiced) or self.find_handover(start) is not None
+        is_other = (self.credits_only and start not in self.invoiced) or self.find_cutover(start) is not None
         return is_other and not self.is_left_behind(start)
 
     def is_elsewhere_after_end(self, start: date) -> bool:
         """Whether another system had invoiced the billing period from `start` when the end was recorded."""
         has_begun = start <= local_date(self.ended_at, self.zone) and not self.is_left_behind(start)
-        return has_begun and (self.was_other(self.ended_at) or self.find_handover(start) is not None)
+        return has_begun and (self.was_other(self.ended_at) or self.find_cutover(start) is not None)
 
 
 def find_differences(
@@ -105,7 +105,7 @@ def find_differences(
     times = (invoicing.ended_at, *(since for since, _ in invoicing.other_times))
     days = (
         *(local_date(at, invoicing.zone) for at in times),
-        *(one.invoice_from for one in invoicing.handovers),
+        *(one.invoice_from for one in invoicing.cutovers),
     )
     last = max(moved_on or date.min, *invoicing.invoiced, *days)
     for term in takewhile(lambda term: term[0] <= last, unended.terms()):
@@ -139,13 +139,13 @@ def find_differences(
 def _list_missed_changes(subscription: Subscription, invoicing: Invoicing, term: Term) -> list[int]:
     """Returns the indexes of the price changes that came too late for the other system's invoice of `term`.
     A change from a time in which that system issued all invoices is its own task, and is left out."""
-    if (handover := invoicing.find_handover(term[0])) is None:
+    if (cutover := invoicing.find_cutover(term[0])) is None:
         return []
     # Staff may decide long after an import, and the other system knows nothing from meanwhile.
-    known_until, missed = 0 if term[0] <= invoicing.imported_through else handover.at or 0, []
+    known_until, missed = 0 if term[0] <= invoicing.imported_through else cutover.at or 0, []
     for index, (change, at) in enumerate(zip(subscription.changes, invoicing.changed_at, strict=True)):
         if isinstance(change.price, Amount) and change.effective_on < term[1]:
-            was_in_time = handover.at is None or at < day_start(term[0], invoicing.zone)
+            was_in_time = cutover.at is None or at < day_start(term[0], invoicing.zone)
             is_known = at < known_until or (was_in_time and change.effective_on <= term[0])
             if not (is_known or invoicing.was_other(at)):
                 missed.append(index)

@@ -60,7 +60,7 @@ def list_deducted(connection: Connection) -> list[Row[Any]]:
     return [row for row in rows if row.deducted]  # 0 where the document was voided: the credit is open again
 
 
-def list_handed_over(connection: Connection) -> Sequence[Row[Any]]:
+def list_sent(connection: Connection) -> Sequence[Row[Any]]:
     """Lists the open transfers that were sent to another billing system, even if it did not answer."""
     c = credit_transfers.c
     is_told = or_(c.written > 0, c.unanswered.is_not(None))

@@ -17,7 +17,7 @@ from services.billing.invoices.write_offs import list_to_write_off
 from services.billing.tables import invoice_starts, issuers
 from services.billing.transfers.batches.store import refuse_open_batches
 from services.billing.transfers.jobs import plan_transfers
-from services.billing.transfers.store import list_handed_over, list_transfers
+from services.billing.transfers.store import list_sent, list_transfers
 from shared.calendar import local_date
 from shared.database import Clock, insert_all, read_transaction, write_transaction
 
@@ -49,9 +49,9 @@ def switch_issuer(engine: Engine, rules: InvoicingRules, clock: Clock, *, invoic
 def _take_over(connection: Connection, today: date, now: int) -> None:
     """Makes Garant invoice only the billing periods that have not begun, so that no customer pays twice."""
     refuse_open_batches(connection, "first settle or cancel it")
-    if handed_over := list_transfers(connection, 0, 1, waiting=True) or list_handed_over(connection):
+    if sent := list_transfers(connection, 0, 1, waiting=True) or list_sent(connection):
         raise Conflict(
-            f"the other system may have deducted {handed_over[0].credit}; first settle the credits "
+            f"the other system may have deducted {sent[0].credit}; first settle the credits "
             "under Credits in the console, or in `garant credit transfers`"
         )
     starts = [

@@ -112,7 +112,7 @@ class PartitionOwnership[P: Partition](ConsumerRebalanceListener):  # type: igno
 
     `open_store` opens a partition's `StateStore`. Changed partitions are saved every `save_every_s` seconds.
     `pass_holes` advances a state's position past offsets without a record, such as transaction markers.
-    `lock` is held during a batch and during a rebalance, so that no partition is handed over in mid-batch.
+    `lock` is held during a batch and during a rebalance, so that no partition is reassigned in mid-batch.
     `epoch` increases with every assignment, and a batch that was fetched in an earlier epoch is dropped.
     """
 

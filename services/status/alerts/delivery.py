@@ -1,6 +1,6 @@
 """Hands alerts over to the support service, which emails them to staff.
 
-Support recognises an alert by its id, so a repeated handover, even from another instance, does no harm.
+Support recognises an alert by its id, so a repeated submission, even from another instance, does no harm.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from services.status.alerts.store import oldest_waiting
 from services.status.page.history.ticket_events import STALE_MS
 from services.status.tables import alerts
 from shared.database import Clock, read_transaction, write_transaction
-from shared.database.peer_queue import keep_handing_over
+from shared.database.peer_queue import run_peer_queue
 from shared.database.queues import is_not_set_aside, is_outage, rest_until_work, setting_aside
 from shared.web.peer_client import PeerAway, PeerClient, Refusal
 
@@ -41,7 +41,7 @@ _REASONS = {
 async def deliver_alerts(engine: Engine, support: PeerClient, clock: Clock, beat: Callable[[], None]) -> None:
     """Hands queued alerts over to support, until the task is cancelled or the database fails."""
     send = partial(deliver_waiting, engine, support, clock)
-    await keep_handing_over(_QUEUE, send, beat, rest_until_work(engine, _CHECK_EVERY_S))
+    await run_peer_queue(_QUEUE, send, beat, rest_until_work(engine, _CHECK_EVERY_S))
 
 
 async def deliver_waiting(engine: Engine, support: PeerClient, clock: Clock) -> None:

@@ -26,7 +26,7 @@ from services.status.page.incidents.outage_rule import MAX_UNNOTICED_MS, NEAR_MS
 from services.status.page.text_watcher import TextWatcher
 from services.status.runtime.pauses import with_pauses
 from shared.clock import Clock
-from shared.database.peer_queue import keep_handing_over
+from shared.database.peer_queue import run_peer_queue
 from shared.requests.support.outages import DownTarget, Downtime, RecentIncident, RecentOutages
 from shared.web.peer_client import PeerAway, PeerClient
 
@@ -80,9 +80,7 @@ async def report_outages(
             await asyncio.sleep(min(ongoing // _OUTAGES_PER_SECOND, _LONGEST_PAUSE_S))
         seen, reported = version, news
 
-    await keep_handing_over(
-        "status.outages", send, lambda: None, lambda: asyncio.sleep(_LOOK_EVERY_S), _RETRY_S
-    )
+    await run_peer_queue("status.outages", send, lambda: None, lambda: asyncio.sleep(_LOOK_EVERY_S), _RETRY_S)
 
 
 def _find_all(state: ProjectionState, now: int) -> Iterator[tuple[str, list[Downtime]]]:

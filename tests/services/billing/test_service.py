@@ -181,7 +181,7 @@ async def test_another_system_publishes_subscriptions_and_gets_what_to_deduct(
     assert len(list(read_topic(topics, SUBSCRIPTION_EVENTS))) == 4
 
 
-async def test_the_service_hands_over_only_the_credits_whose_quiet_period_is_over(
+async def test_the_service_transfers_only_the_credits_whose_quiet_period_is_over(
     topics: KafkaSettings, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     file = tmp_path / "credits.csv"

@@ -57,7 +57,7 @@ def test_subscriber_and_webhook_are_notified_once_wherever_the_process_is_killed
         webhook = page.ask("POST", "/hooks", {"url": f"https://localhost:{receiver.port}/in"}).json()
 
         failpoints = (
-            *("status.dispatch.queued", "status.notifications.handed-over", "status.notifications.noting"),
+            *("status.dispatch.queued", "status.notifications.submitted", "status.notifications.noting"),
             "status.webhooks.posted",
         )
         page.stop()

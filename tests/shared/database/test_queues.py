@@ -19,7 +19,7 @@ from services.billing import metrics
 from services.billing.tables import BILLING_DATABASE
 from shared.conditions.watch import ConditionWatch
 from shared.database import open_engine, queues, write_transaction
-from shared.database.peer_queue import keep_handing_over
+from shared.database.peer_queue import run_peer_queue
 from shared.database.queues import (
     back_off,
     is_not_set_aside,
@@ -92,7 +92,7 @@ async def test_a_queue_for_support_outlasts_its_outage_and_logs_each_reason_once
         steps.append("rest")
 
     with capture_logs() as logs, pytest.raises(OperationalError):
-        await keep_handing_over("mail", send, lambda: None, rest, 0.001, steps.append)
+        await run_peer_queue("mail", send, lambda: None, rest, 0.001, steps.append)
     assert steps == [True, True, True, False, "rest"]
     assert [(line["event"], line["reason"]) for line in logs] == [
         ("mail.waiting", "down"),

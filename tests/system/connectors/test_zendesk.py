@@ -29,7 +29,7 @@ from tests.services.support.kit.zendesk_tickets import (
     Ticket,
     chat_with_ai_agent,
     downgrade,
-    hand_over,
+    escalate,
     message,
 )
 from tests.system.connectors.zendesk_account import LOGIN, ZendeskAccount
@@ -221,11 +221,11 @@ def test_an_agent_who_has_left_keeps_their_responses_and_asks_nothing(zendesk, p
     assert uncertain(http) == []
 
 
-def test_a_conversation_with_an_ai_agent_becomes_a_ticket_at_the_handover(poll, http):
+def test_a_conversation_with_an_ai_agent_becomes_a_ticket_at_the_escalation(poll, http):
     poll(ticket := chat_with_ai_agent())
     assert accounts(http) == {}
     ticket.conversation.append(message("07:50", "agent", AGENT))
-    poll(hand_over(ticket, "07:40"))
+    poll(escalate(ticket, "07:40"))
     assert history(http) == ["07:40 TicketOpened moderate", "07:50 FirstResponseSent"]
     assert uncertain(http) == []
 

@@ -131,8 +131,8 @@ class Retries:
     """Hands things over one after the other, each again until it was accepted, as a mail server's queue
     does."""
 
-    def __init__(self, hand_over: Callable[[bytes], None]) -> None:
-        self._hand_over = hand_over
+    def __init__(self, deliver: Callable[[bytes], None]) -> None:
+        self._deliver = deliver
         self._waiting: list[bytes] = []
         self._is_over = threading.Event()
         self._thread = threading.Thread(target=self._run, daemon=True)
@@ -152,7 +152,7 @@ class Retries:
         while not self._is_over.wait(0.05):
             while self._waiting and not self._is_over.is_set():
                 try:
-                    self._hand_over(self._waiting[0])
+                    self._deliver(self._waiting[0])
                 except OSError, smtplib.SMTPException, httpx.HTTPError:
                     self._is_over.wait(0.2)
                 else:
@@ -324,7 +324,7 @@ class SupportService:
             client.sendmail(ANNA, [self.address], email)
 
     def _notify_subscribers(self, number: bytes) -> None:
-        """Hand over a notification, as the status page does."""
+        """Submit a notification, as the status page does."""
         body = {"notifications": [notification(id=f"news/{number.decode()}/s1")]}
         url, headers = f"http://{HOST}:{self._port}/notifications", {"Authorization": f"Bearer {TOKEN}"}
         httpx.post(url, json=body, headers=headers, trust_env=False, timeout=60).raise_for_status()

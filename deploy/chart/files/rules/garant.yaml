@@ -384,7 +384,7 @@ groups:
           or sum by (namespace, job) (garant_queue_failures_total unless garant_queue_failures_total offset 1d) > 0
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.job }} has set aside an email, a webhook call or a handover."
+          summary: "{{ $labels.job }} has set aside an email, a webhook call or a call to another service."
           description: It failed unexpectedly within the last day. The others go on.
           runbook_url: http://127.0.0.1:28085/manual/docs/operations/runbooks/GarantQueueFailure.md
       - alert: GarantEmailsWaiting

@@ -19,7 +19,7 @@ from services.billing.customers.seller.ibans import IBAN_LOCK, record_ibans
 from services.billing.customers.seller.store import current_seller
 from services.billing.tables import iban_changes
 from shared.database import Clock, lock_name, read_transaction, write_transaction
-from shared.database.peer_queue import keep_handing_over
+from shared.database.peer_queue import run_peer_queue
 from shared.database.queues import list_set_aside, setting_aside
 from shared.web.peer_client import PeerAway, PeerClient, Refusal
 
@@ -45,7 +45,7 @@ class IbanWatch:
 
     async def run(self, beat: Callable[[], None]) -> None:
         """Checks for changed IBANs every few seconds, until the task is cancelled."""
-        await keep_handing_over(_QUEUE, self.check, beat, lambda: asyncio.sleep(_CHECK_EVERY_S))
+        await run_peer_queue(_QUEUE, self.check, beat, lambda: asyncio.sleep(_CHECK_EVERY_S))
 
     async def check(self) -> None:
         """Records changed IBANs and sends the due alerts. Raises PeerAway if sending one fails."""

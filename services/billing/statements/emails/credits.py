@@ -27,7 +27,7 @@ from services.billing.credits.search import credit_subscription, read_last_revis
 from services.billing.credits.write_offs.owed import read_owed
 from services.billing.customers.email_switches import find_switched_on
 from services.billing.statements.credits import is_under_review
-from services.billing.statements.emails.submission import ATTEMPT_MS, hand_over, read_entered_at
+from services.billing.statements.emails.submission import ATTEMPT_MS, read_entered_at, submit_email
 from services.billing.statements.wording import name_credit, statement_locale
 from services.billing.subscriptions.products import read_products
 from services.billing.subscriptions.state import Subscription
@@ -70,7 +70,7 @@ async def send_next_credits(
         return
     email = await asyncio.to_thread(_write_email, engine, rows, zone, clock(), tax)
     if email.credits:
-        await hand_over(support, QUEUE_CREDIT_EMAIL.path, email.account, email)
+        await submit_email(support, QUEUE_CREDIT_EMAIL.path, email.account, email)
     await asyncio.to_thread(_remove, engine, rows)
 
 

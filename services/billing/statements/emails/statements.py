@@ -27,7 +27,7 @@ from services.billing.customers.email_switches import find_switched_on, lock_swi
 from services.billing.customers.parties import InvoicingRules
 from services.billing.statements.emails.changes import summarize
 from services.billing.statements.emails.store import remember_statement
-from services.billing.statements.emails.submission import ATTEMPT_MS, hand_over, read_entered_at
+from services.billing.statements.emails.submission import ATTEMPT_MS, read_entered_at, submit_email
 from services.billing.statements.months import AccountMonths, read_account_months
 from services.billing.statements.pdf import render_statement
 from services.billing.statements.sources import Sources
@@ -90,7 +90,7 @@ async def send_next_statement(
         statement = await gather_final_statement(engine, rules, sources, account, month, clock)
         for language in languages:
             email = await _write_email(statement, language)
-            if await hand_over(sources.support, QUEUE_STATEMENT_EMAIL.path, account, email):
+            if await submit_email(sources.support, QUEUE_STATEMENT_EMAIL.path, account, email):
                 summary = summarize(statement)
                 await asyncio.to_thread(remember_statement, engine, account, month, summary, clock())
     await asyncio.to_thread(_remove, engine, account, month)
@@ -114,7 +114,7 @@ async def send_correction(support: PeerClient, statement: Statement, sent: Row[A
     for language in languages:
         fields = (await _write_email(statement, language)).model_dump()
         email = StatementCorrection(**fields, earlier_sent_on=earlier, requested_at=sent.requested_at)
-        if not await hand_over(support, QUEUE_STATEMENT_CORRECTION.path, statement.account, email):
+        if not await submit_email(support, QUEUE_STATEMENT_CORRECTION.path, statement.account, email):
             return "refused"
     return None if languages else "no-recipient"
 

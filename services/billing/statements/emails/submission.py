@@ -1,4 +1,4 @@
-"""Hands emails about credits and statements to the support service, which sends them."""
+"""Submits emails about credits and statements to the support service, which sends them."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ class OutboxBusy(PeerAway):
     """The support service accepts no more emails until the mail relay has caught up."""
 
 
-async def hand_over(support: PeerClient, path: str, account: str, email: BaseModel) -> bool:
+async def submit_email(support: PeerClient, path: str, account: str, email: BaseModel) -> bool:
     """Posts an email to the support service. Returns False if it is refused for good. Raises PeerAway."""
     answer = await support.call(Endpoint("POST", path, QueuedEmails), body=email.model_dump(mode="json"))
     if isinstance(answer, Refusal):

@@ -57,7 +57,7 @@ class CustomerPost(Struct, frozen=True):
     is_for_everybody: bool = False
     """Whether unaffected customers get the post too, because they were notified of the incident's start."""
     failed: list[str] = []
-    """The accounts for which the handover failed in this pass. Another pass follows for `only` these."""
+    """The accounts for which the submission failed in this pass. Another pass follows for `only` these."""
     only: list[str] = []
     removed: Mapping[str, int] = {}
     """As in `Scope`."""

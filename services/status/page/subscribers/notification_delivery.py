@@ -46,7 +46,7 @@ from services.status.tables import notifications, subscribers, subscription_requ
 from shared.database import SENDING, Clock, read_transaction, write_transaction
 from shared.database.leader_election import leadership
 from shared.database.locks import TELLING_CUSTOMERS
-from shared.database.peer_queue import keep_handing_over
+from shared.database.peer_queue import run_peer_queue
 from shared.database.queues import (
     is_not_set_aside,
     is_outage,
@@ -104,7 +104,7 @@ async def deliver_notifications(
 
     async with leadership(engine, SENDING, _CHECK_EVERY_S, beat):
         rest = rest_until_work(engine, _CHECK_EVERY_S)
-        await keep_handing_over(_QUEUE, send, beat, rest, _RETRY_S, metrics.SUPPORT_AWAY.set)
+        await run_peer_queue(_QUEUE, send, beat, rest, _RETRY_S, metrics.SUPPORT_AWAY.set)
 
 
 async def follow_opt_outs(engine: Engine, support: PeerClient, clock: Clock) -> None:
@@ -127,7 +127,7 @@ async def deliver_customer_posts(
     send = _CustomerDelivery(engine, support, replica).send
     async with leadership(engine, TELLING_CUSTOMERS, _CHECK_EVERY_S, beat):
         rest = rest_until_work(engine, _CHECK_EVERY_S)
-        await keep_handing_over(_POSTS_QUEUE, send, beat, rest, _RETRY_S)
+        await run_peer_queue(_POSTS_QUEUE, send, beat, rest, _RETRY_S)
 
 
 class _CustomerDelivery:
@@ -161,9 +161,9 @@ class _CustomerDelivery:
         failed, is_told = post.failed, False
         if wording and accounts:
             texts = {language: reworded(text, *wording) for language, text in post.texts.items()}
-            missed = await self._hand_over(post, texts, accounts)
+            missed = await self._submit(post, texts, accounts)
             failed, is_told = failed + missed, missed != accounts
-            failpoint("status.customer-posts.handed-over")
+            failpoint("status.customer-posts.submitted")
         rest = None
         if wording and len(accounts) == _AT_ONCE:
             rest = body | {"handed_until": accounts[-1], "failed": failed}
@@ -188,8 +188,8 @@ class _CustomerDelivery:
         with read_transaction(self._engine) as connection:
             return read_languages(connection, [address for addresses in contacts for address in addresses])
 
-    async def _hand_over(self, post: CustomerPost, texts: object, accounts: list[str]) -> list[str]:
-        """Returns the accounts for which the handover failed unexpectedly."""
+    async def _submit(self, post: CustomerPost, texts: object, accounts: list[str]) -> list[str]:
+        """Returns the accounts for which the submission failed unexpectedly."""
         found = await self._support.call(PREVIEW_CUSTOMER_NOTIFICATIONS, body={"accounts": accounts})
         contacts = [] if isinstance(found, Refusal) else found.contacts
         same = {"post": post.post, "is_private": post.is_private, "texts": texts}
@@ -257,8 +257,8 @@ async def _deliver_due(engine: Engine, support: PeerClient, clock: Clock) -> int
     due = await asyncio.to_thread(_read_due, engine, clock())
     if emails := [one for one in due if one.purpose != "erase"]:
         bodies = [one.email for one in emails if one.email is not None]
-        states = await _hand_over(support, bodies) if bodies else {}
-        failpoint("status.notifications.handed-over")
+        states = await _submit(support, bodies) if bodies else {}
+        failpoint("status.notifications.submitted")
         done = [one for one in emails if states.get(one.id) != _FAILED]
         await asyncio.to_thread(_note_states, engine, done, states)
     for one in due:
@@ -304,7 +304,7 @@ def _find_address(
     return None if row is None else (row.address, row.unsubscribe_token)
 
 
-async def _hand_over(support: PeerClient, emails: Sequence[dict[str, Any]]) -> dict[str, str]:
+async def _submit(support: PeerClient, emails: Sequence[dict[str, Any]]) -> dict[str, str]:
     """Sends emails to support. Maps each id to the state that support reports, to "refused: REASON", or
     to `_FAILED`."""
     states: dict[str, str] = {}

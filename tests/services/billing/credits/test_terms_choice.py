@@ -82,13 +82,13 @@ def test_no_hold_is_lifted_before_a_restored_database_has_caught_up(billing, cho
 
 
 @ON_BOTH
-@pytest.mark.parametrize("state", ["deducted", "handed over", "only approved"])
+@pytest.mark.parametrize("state", ["deducted", "transferred", "only approved"])
 def test_an_upgraded_installation_has_chosen_if_it_has_paid(billing, choice, state):
     miss_november(billing)
     if state == "deducted":
         billing.issue("2025-12-01")
     forget_choice(billing.engine)
-    start(billing, choice, credits_only=state == "handed over")
+    start(billing, choice, credits_only=state == "transferred")
     has_paid = state != "only approved"
     assert (SUPPORT.call(GET_SETUP).keeps_built_in_terms, not billing.held()) == (has_paid, has_paid)
 

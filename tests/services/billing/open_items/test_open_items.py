@@ -173,7 +173,7 @@ def test_a_price_change_in_a_period_that_was_invoiced_elsewhere_is_listed(billin
     )
 
 
-def test_price_changes_from_before_the_handover_were_charged_by_the_other_system(billing):
+def test_price_changes_from_before_the_cutover_were_charged_by_the_other_system(billing):
     start(billing, price="365.00")
     billing.change_price("2025-07-01", "730.00")
     billing.clock.now += HOUR

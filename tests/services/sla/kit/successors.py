@@ -20,7 +20,7 @@ def working(*, marked=True):
     return story
 
 
-def hand_over(old="S-1", new="S-2", day=CHANGE):
+def superseded(old="S-1", new="S-2", day=CHANGE):
     return replace(cancelled(day, old), successor=new)
 
 

@@ -59,7 +59,7 @@ from tests.services.sla.kit.story import (
     state,
     terms_with,
 )
-from tests.services.sla.kit.successors import hand_over, working
+from tests.services.sla.kit.successors import superseded, working
 from tests.services.sla.kit.support_story import logged, opened
 from tests.system.oracle.random_corrected_histories import corrected_history
 from tests.system.oracle.random_exclusions import exclusion_history
@@ -478,7 +478,7 @@ def test_a_backdated_end_is_marked_on_the_ticket_that_it_left_uncovered():
 @pytest.mark.parametrize("done_at", ["2027-11-20 09:00", "2027-12-19 09:00"])
 def test_work_in_a_finished_year_of_a_successor_is_marked_on_any_ticket(ticket, done_at):
     story = working()
-    story.record(hand_over(), started("S-2", starts_on="2026-12-05"))
+    story.record(superseded(), started("S-2", starts_on="2026-12-05"))
     story.record(opened("2026-12-10 09:00", ticket="T-2", subscription="S-2"))
     story.at("2027-12-20 09:00").record(logged(20, done_at, "late", ticket=ticket))
     marked = [

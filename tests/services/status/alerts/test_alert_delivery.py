@@ -48,7 +48,7 @@ from tests.kit.databases import SetClock
 from tests.kit.webhook_receiver import WEBHOOK_HOST, WebhookReceiver
 from tests.services.sla.kit.story import started
 from tests.services.status.kit import basics as page
-from tests.services.status.kit.alert_emails import URL, add, bodies, emails, hand_over, support
+from tests.services.status.kit.alert_emails import URL, add, bodies, emails, submit, support
 from tests.services.status.kit.alerting import CONSOLE, AlertingStatus
 from tests.services.status.kit.basics import NOW, rows
 from tests.services.support.kit import basics as desk
@@ -173,11 +173,11 @@ def test_alerts_wait_for_support_for_a_day_and_then_go_to_each_of_the_staff(engi
         here.down("db")
         here.alerts()
         away = "support answered 401; see X_TOKEN"
-        assert hand_over(here, url, "wrong") == [("waiting", away)]
+        assert submit(here, url, "wrong") == [("waiting", away)]
         here.wait(25 * 60)
         here.down()
         here.alerts()
-        assert hand_over(here, url) == [("queued", ""), ("given up", away)]
+        assert submit(here, url) == [("queued", ""), ("given up", away)]
     first, second = emails(support)
     assert {first["To"], second["To"]} == {"a@x.example", "b@x.example"}
     assert first["Subject"] == "Non disponibile: app"
@@ -286,6 +286,6 @@ def test_an_alert_or_a_chat_that_fails_unexpectedly_holds_up_no_other(engine, su
     with desk.serve_api(support, here.clock) as url:
         with monkeypatch.context() as patched:
             break_for(patched, support_api, "queue_alert", first.alert)
-            assert [state == "waiting" for state, _ in hand_over(here, url)] == [False, True]
+            assert [state == "waiting" for state, _ in submit(here, url)] == [False, True]
         retry_set_aside()
-        assert "waiting" not in dict(hand_over(here, url))
+        assert "waiting" not in dict(submit(here, url))

@@ -13,7 +13,7 @@ from shared.database import read_transaction
 from shared.web.peer_client import PeerClient
 from tests.kit.databases import SetClock
 from tests.kit.waiting import eventually
-from tests.services.status.kit.alert_emails import add, bodies, emails, hand_over, support
+from tests.services.status.kit.alert_emails import add, bodies, emails, submit, support
 from tests.services.status.kit.alerting import AlertingStatus
 from tests.services.support.kit import basics as desk
 
@@ -50,7 +50,7 @@ def test_people_are_alerted_once_an_hour_and_json_webhooks_never(engine, support
             asyncio.run(ask_support(here.instance.dispatcher.quarantine, url))
             assert here.titles() == titles
         assert (here.titles(60), here.titles(120)) == ([title], [])
-        assert hand_over(here, url) == [("queued", "")] * 2
+        assert submit(here, url) == [("queued", "")] * 2
     assert (len(bodies(engine, chat)), bodies(engine, program)) == (2, [])
     assert "bait" not in f"{emails(support)[0]} {bodies(engine, chat)}".lower()
     api = FastAPI()

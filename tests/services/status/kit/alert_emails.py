@@ -44,7 +44,7 @@ def emails(support):
     return [message_from_bytes(row.data, policy=default) for row in found]
 
 
-def hand_over(here, url, token=desk.TOKEN):
+def submit(here, url, token=desk.TOKEN):
     asyncio.run(deliver_waiting(here.engine, PeerClient(url, lambda: token, "X"), here.clock))
     with read_transaction(here.engine) as connection:
         return [(one.email, one.reason) for one in list_alerts(connection, 10)]

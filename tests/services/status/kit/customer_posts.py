@@ -106,7 +106,7 @@ class Vendor:
             await asyncio.wait(tasks)
 
     async def send(self, **page):
-        """Dispatches and hands over; returns recipient and text of each email in the outbox."""
+        """Dispatches and submits; returns recipient and text of each email in the outbox."""
         self.dispatch(**page)
         async with self.delivering():
             await until(lambda: not rows(self.engine, notifications))

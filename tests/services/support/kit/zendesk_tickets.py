@@ -29,14 +29,14 @@ def downgrade(time="08:30", **more):
 
 
 def chat_with_ai_agent():
-    """A conversation that the AI agent has not handed over yet."""
+    """A conversation that the AI agent has not escalated yet."""
     fields = {"status": "open", "assignee_id": AI_AGENT, "support_type": "ai_agent"}
     ticket = Ticket(author=-1, from_messaging_channel=True, **fields)
     ticket.conversation = [message("07:00", "end-user", CUSTOMER), message("07:01", "system", -1)]
     return ticket
 
 
-def hand_over(ticket, time):
+def escalate(ticket, time):
     ticket.now["support_type"] = "agent"
     return ticket.update(time, status="new", assignee_id=None)
 

@@ -93,7 +93,7 @@ def set_state(engine: Engine, state: str) -> None:
         connection.execute(update(outgoing_emails).values(state=state))
 
 
-def test_a_notification_that_is_handed_over_again_is_sent_once(engine: Engine, http: httpx.Client) -> None:
+def test_a_notification_that_is_submitted_again_is_sent_once(engine: Engine, http: httpx.Client) -> None:
     both = [notification(), notification(id="news/1/s2", contact="status-s2", to="beat@demo.example")]
     assert queue(http, *both) == [{"id": f"news/1/s{number}", "state": "waiting"} for number in (1, 2)]
     set_state(engine, "accepted")

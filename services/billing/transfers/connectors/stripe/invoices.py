@@ -41,14 +41,14 @@ def read_invoices(client: stripe.StripeClient, credit: CreditLine) -> list[Json]
     query: Any = {"customer": credit.account, "limit": 100}
     if is_stripes(credit.subscription):
         query["subscription"] = credit.subscription
-    is_handed_over = "subscription" in query and bool(credit.written or credit.unanswered)
+    was_sent = "subscription" in query and bool(credit.written or credit.unanswered)
     try:
         invoices = list(read_pages(client.v1.invoices.list(query)))
-        if is_handed_over and not invoices:
+        if was_sent and not invoices:
             with suppress(stripe.PermissionError):
                 client.v1.subscriptions.retrieve(credit.subscription)
     except stripe.InvalidRequestError as error:
-        if not is_handed_over or error.code != "resource_missing":
+        if not was_sent or error.code != "resource_missing":
             raise
         raise CreditWaits(f"Stripe has no subscription {credit.subscription}. {MAYBE_MOVED}") from error
     return invoices

@@ -66,12 +66,12 @@ def translate_ticket(
     """Builds a DeskTicket, except its organization. `time_field` is the field with the total time (s)."""
     audits = sorted({one.id: one for one in audits}.values(), key=lambda one: (one.created_at, one.id))
     result, created_at = identify_ticket(ticket), to_ms(ticket.created_at)
-    handed_over_at, ai_agents = _find_handover(audits)
+    escalated_at, ai_agents = _find_escalation(audits)
     bots = {*map(str, settings.zendesk_bot_users), *ai_agents, "-1"}  # -1 is Zendesk itself
     messages = [one for one in _list_messages(ticket, audits, conversation, users) if one.author not in bots]
     if ticket.support_type == "ai_agent":  # no person has been asked yet
         messages = []
-    start = max(created_at, handed_over_at)
+    start = max(created_at, escalated_at)
     asked, responses = _split_messages(messages, start)
     # A doubt matters only if the other reading has another time of receipt or of the first response.
     swapped = [replace(one, side=one.other_side or one.side) for one in messages]
@@ -102,9 +102,9 @@ def translate_ticket(
     )
 
 
-def _find_handover(audits: list[Audit]) -> tuple[int, set[str]]:
-    """Returns when (ms) an AI agent handed the ticket over to people (0 if never), and the AI agent's user
-    ids. A handover is recognised by a change of status from open back to new, which nothing else causes."""
+def _find_escalation(audits: list[Audit]) -> tuple[int, set[str]]:
+    """Returns when (ms) an AI agent escalated the ticket to people (0 if never), and the AI agent's user
+    ids. An escalation is recognised by a change of status from open back to new, which nothing else causes."""
     for audit in audits:
         if any((one.previous_value, one.value) == ("open", "new") for one in _changes(audit, "status")):
             before = [one.previous_value for one in _changes(audit, "assignee_id")]
@@ -114,7 +114,7 @@ def _find_handover(audits: list[Audit]) -> tuple[int, set[str]]:
 
 def _split_messages(messages: list[_Message], start: int) -> tuple[list[int], list[int]]:
     """Returns two sorted lists of times (ms): the customer's messages, and the agents' responses. `start` is
-    when the ticket was created, or handed over by a bot. An earlier customer's message counts as written at
+    when the ticket was created, or escalated by a bot. An earlier customer's message counts as written at
     `start`. An agent's message before the customer's first message is not a response."""
     asked = sorted(max(one.at, start) for one in messages if one.side == "user")
     return asked, sorted(one.at for one in messages if one.side == "agent" and asked and one.at >= asked[0])

@@ -1,4 +1,4 @@
-"""Notifications are handed over to the real API of support until it has them."""
+"""Notifications are submitted to the real API of support until it has them."""
 
 from __future__ import annotations
 

@@ -23,7 +23,7 @@ from tests.services.support.kit.zendesk_tickets import (
     Ticket,
     chat_with_ai_agent,
     downgrade,
-    hand_over,
+    escalate,
     message,
 )
 
@@ -151,12 +151,12 @@ def test_a_message_of_an_agent_who_has_left_stays_a_response(kind):
     assert read(ticket, LEFT) == ("07:00", "07:09", False)
 
 
-def test_after_an_ai_agent_the_wait_runs_from_the_handover_to_a_persons_message():
+def test_after_an_ai_agent_the_wait_runs_from_the_escalation_to_a_persons_message():
     ticket = chat_with_ai_agent()
     assert read(ticket) == (None, None, False)
     machines = [("bot", None), ("system", -1), ("business", None), ("agent", -1), ("agent", AI_AGENT)]
     ticket.conversation += [message("07:41", *one) for one in machines]
-    assert read(hand_over(ticket, "07:40")) == ("07:40", None, False)
+    assert read(escalate(ticket, "07:40")) == ("07:40", None, False)
     ticket.conversation.append(message("07:50", "agent", AGENT))
     assert read(ticket) == ("07:40", "07:50", False)
 

@@ -1,4 +1,4 @@
-"""Emails that our own mail server hands over by SMTP and LMTP: accepted once they are committed, and left
+"""Emails that our own mail server delivers by SMTP and LMTP: accepted once they are committed, and left
 with it while they cannot be."""
 
 from __future__ import annotations
