@@ -522,7 +522,7 @@ def list_unsettled_credits(as_json: bool, recorded: bool = False) -> None:
 
 @app.command("quarantine")
 @json_option
-def list_quarantine(as_json: bool) -> None:
+def list_conflicting_credits(as_json: bool) -> None:
     """List credits that contradict the ledger.
 
     They are not booked. Record your decision with `garant credit resolve`. That books nothing, unless you add
@@ -546,8 +546,8 @@ def list_quarantine(as_json: bool) -> None:
 @click.argument("id", type=click.IntRange(min=1))
 @click.option("--resolution", required=True, help="What was decided.")
 @click.option("--book", is_flag=True, help="Book the total of a credit that new rules have restated.")
-def resolve_quarantined_credit(id: int, resolution: str, book: bool = False) -> None:
-    """Record what was decided about a credit in quarantine."""
+def resolve_conflicting_credit(id: int, resolution: str, book: bool = False) -> None:
+    """Record what was decided about a conflicting credit."""
     BILLING.call(RESOLVE_QUARANTINED, id, body={"resolution": resolution} | ({"book": True} if book else {}))
     click.echo(f"resolved: {id}")
 

@@ -87,7 +87,7 @@ def _replay(old: OldTopics, partition: int) -> Iterator[tuple[Position, bytes]]:
 
 def _check_same_meaning(old: OldTopics, outputs: dict[Position, bytes]) -> None:
     """Raises NotConverted if the recomputed `outputs` contradict the old SLA service's events. If several old
-    events share a journal position, one match is enough, because billing has quarantined the others."""
+    events share a journal position, one match is enough, because billing has not booked the others."""
     confirmed: set[Position] = set()
     differing: dict[Position, bytes] = {}
     for topic in _OUTPUTS:

@@ -12,7 +12,7 @@ from sqlalchemy import Connection, Engine, func, select, true
 from garant.events.billing import GOODWILL
 from garant.time import Instant, seconds_since
 from services.billing import metrics
-from services.billing.credits.conflicting import count_quarantined
+from services.billing.credits.conflicting import count_conflicting
 from services.billing.credits.holds.release import list_held_credits
 from services.billing.credits.sums import UNCLAIMED_CREDITS, WRITTEN_OFF_CREDITS, is_expired
 from services.billing.invoices.undelivered import list_undelivered
@@ -116,9 +116,9 @@ def update_ledger_gauges(
         figures = read_ledger_figures(
             connection, list_unsettled(connection, credits_only=credits_only), today
         )
-    quarantined, oldest = count_quarantined(connection)
-    metrics.QUARANTINED.set(quarantined)
-    metrics.QUARANTINE_OLDEST.set(seconds_since(oldest, now))
+    conflicting, oldest = count_conflicting(connection)
+    metrics.CONFLICTING.set(conflicting)
+    metrics.CONFLICTING_OLDEST.set(seconds_since(oldest, now))
     metrics.HELD.set(figures.held)
     metrics.HELD_OLDEST.set(seconds_since(figures.held_since, now))
     for gauge, amounts in (

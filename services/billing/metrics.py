@@ -42,8 +42,8 @@ GRANTED_AMOUNT = _gauge(
     "garant_billing_credits_hundredths", "The sum of all credits in the ledger, in hundredths.", "currency"
 )
 GOODWILL_AMOUNT = _gauge("garant_billing_goodwill_hundredths", "The goodwill among all credits.", "currency")
-QUARANTINED = _gauge("garant_billing_quarantined", "Credits in quarantine that wait for a decision.")
-QUARANTINE_OLDEST = _gauge(
+CONFLICTING = _gauge("garant_billing_quarantined", "Conflicting credits that wait for a decision.")
+CONFLICTING_OLDEST = _gauge(
     "garant_billing_quarantine_oldest_seconds", "How long the oldest of those credits has waited."
 )
 HELD = _gauge("garant_billing_held", "Credits on hold that wait for their release.")

@@ -924,7 +924,7 @@ credit_queue = Table(
 """Credit changes that wait to be emailed to customers through support. `approved_before` is the credit's
 approved total before the change, in hundredths."""
 
-quarantine = Table(
+conflicting_credits = Table(
     "quarantine",
     metadata,
     Column("id", _Number, primary_key=True),

@@ -43,7 +43,7 @@ WHAT_TO_DO = {
     ),
     "missing-entry": (
         "This credit was granted, but billing has not booked it. Start billing and verify again. If it is "
-        "still missing, look into the quarantine: garant credit quarantine."
+        "still missing, list the conflicting credits: garant credit quarantine."
     ),
     "restated-credit": (
         "An earlier release may have calculated this credit differently, on a Python newer than 3.11. Once "

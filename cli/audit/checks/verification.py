@@ -33,7 +33,7 @@ from garant.events.codec import Undecodable, decode_credit, decode_emitted_event
 from garant.events.restatements import encode_without_digest
 from garant.money import Amount, format_amount
 from services.audit.replay.partition_replay import Replayed, new_history, replay_partitions
-from services.billing.tables import ledger_entries, positions, quarantine
+from services.billing.tables import conflicting_credits, ledger_entries, positions
 from services.sla.checkpoints.check import CheckedCheckpoints
 from services.sla.projections.engine.history import History
 from services.sla.runtime.journal import Journal
@@ -202,7 +202,7 @@ def _leave_out(credits: dict[_Position, Any], unknown: Sequence[_Position], why:
 
 class _Ledger(Struct):
     """What is read from billing's database. `entries` has the credits by journal position. `resolved_digests`
-    identifies quarantined credits that staff have resolved. `offsets` says how far billing has read."""
+    identifies conflicting credits that staff have resolved. `offsets` says how far billing has read."""
 
     entries: dict[_Position, RowMapping] = {}
     resolved_digests: set[str] = set()
@@ -303,7 +303,7 @@ def _read_ledger(billing: Engine) -> _Ledger:
         entries = {
             (row["journal_partition"], row["journal_offset"], row["journal_index"]): row for row in rows
         }
-        resolved = select(quarantine.c.digest).where(quarantine.c.resolved_at.is_not(None))
+        resolved = select(conflicting_credits.c.digest).where(conflicting_credits.c.resolved_at.is_not(None))
         return _Ledger(entries, set(connection.scalars(resolved)), read_offsets(connection, positions))
 
 

@@ -28,7 +28,7 @@ def convert_billing(sources: Mapping[str, OldDatabase], new: NewDatabase, histor
     # Format 1 never invoiced a voided billing period again automatically.
     new.copy(old, "voids", lambda _: {"after_end": False})
     new.copy(old, "ledger_entries", partial(_convert_entry, records, {}))
-    new.copy(old, "quarantine", partial(_convert_quarantined, records, set()))
+    new.copy(old, "quarantine", partial(_convert_conflicting, records, set()))
     for table in ("outbox", "cap_checks", "releases"):
         new.copy(old, table)
     new.migrate()
@@ -48,7 +48,7 @@ def _convert_entry(records: Mapping[str, str], causes: dict[str, Values], row: V
     return {"record": records[row["record"]]}
 
 
-def _convert_quarantined(records: Mapping[str, str], seen: set[str], row: Values) -> Values:
+def _convert_conflicting(records: Mapping[str, str], seen: set[str], row: Values) -> Values:
     record = records.get(row["record"], row["record"])
     if record in seen:  # the old records differed only in the journal's digest
         return {}

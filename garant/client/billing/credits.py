@@ -1,5 +1,5 @@
-"""Billing's endpoints and response models for credits: the ledger, claims, holds, links and the
-quarantine."""
+"""Billing's endpoints and response models for credits: the ledger, claims, holds, links and conflicting
+credits."""
 
 from __future__ import annotations
 
@@ -129,6 +129,8 @@ class CreditReviews(Answer):
 
 
 class QuarantinedCreditResponse(Answer):
+    """A conflicting credit, which contradicts the ledger. The API calls it quarantined."""
+
     id: int
     reason: str
     account: str

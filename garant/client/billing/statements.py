@@ -93,8 +93,7 @@ class Statement(Answer):
     )
     credits: list[StatementCredit]
     has_unbooked_credit: bool = Field(
-        description="Whether a credit for this month is quarantined, and is therefore not booked in the "
-        "ledger"
+        description="Whether a credit for this month contradicts the ledger, and is therefore not booked"
     )
     early_claims: list[EarlyClaim] = Field(
         default=[], description="The early claims for the month, its quarter or its year"

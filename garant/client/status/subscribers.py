@@ -13,6 +13,7 @@ from garant.client.erasure import ErasedAddresses
 SkipReason = Literal[
     "unreadable", "channel", "quarantined", "unconfirmed", "inactive", "components", "left", "repeated"
 ]
+"""Why a row of a file is skipped. "quarantined" is Statuspage's word for an address whose emails bounce."""
 
 
 class Subscriber(Answer):

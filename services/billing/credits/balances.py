@@ -40,7 +40,7 @@ ReviewReason = Literal[
 - unpromised: the credit was granted under Garant's built-in terms, which the vendor never promised, or has
   not chosen yet.
 - imported: the credit would be smaller without imported downtime, so the vendor may have paid it already.
-- restated: the rules have changed and now give different revisions. The new total waits in quarantine.
+- restated: the rules have changed and now give different revisions. The new total waits for a decision.
 - declined: the credit has risen since staff declined it, or may replace a credit that they declined.
 - claim: the customer's claim awaits approval, and no other reason applies.
 """

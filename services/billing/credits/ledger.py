@@ -42,7 +42,7 @@ from garant.time import Instant
 from services.billing.credits.balances import CreditBalance, LedgerEntry, ReviewReason, compute_balances
 from services.billing.credits.claims.coverage import apply_claims, publish_claimed
 from services.billing.credits.claims.deadlines import keep_deadline, read_deadlines
-from services.billing.credits.conflicting import quarantine_credit, resolve_quarantined
+from services.billing.credits.conflicting import resolve_conflicting, store_conflicting
 from services.billing.credits.earlier_reviews import keep_reviews
 from services.billing.credits.events import publish_all_approved, publish_approved
 from services.billing.credits.holds.imported import find_imported, lower_paid_before, mark_imported
@@ -58,12 +58,12 @@ from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.tables import (
     claim_holds,
     claims,
+    conflicting_credits,
     credit_conditions,
     credit_reviews,
     ledger_entries,
     limit_checks,
     positions,
-    quarantine,
     releases,
     unbooked_events,
     write_offs,
@@ -82,8 +82,8 @@ BookingResult = Literal["booked", "held", "repeat", "quarantined"]
 - held: the ledger has a new entry, but no invoice deducts the credit yet, because it exceeds a daily limit or
   needs a review.
 - repeat: the revision was booked before, so nothing changes.
-- quarantined: the revision contradicts the ledger or itself, so it is not booked. Staff can book only a
-  restated credit's total (see `book_quarantined`).
+- quarantined: the revision is conflicting. It contradicts the ledger or itself, so it is not booked. Staff
+  can book only a restated credit's total (see `book_conflicting`). The word is a metric's label, so it stays.
 """
 
 _LOCK_IDLE_MS = 30_000
@@ -258,7 +258,7 @@ def book_credits(
     The results are the same as if the revisions were booked one by one.
 
     The number of SQL statements does not grow with the size of the batch. Only rare revisions need statements
-    of their own: those that are quarantined, restated, recovered after a restore, or change a write-off
+    of their own: those that are conflicting, restated, recovered after a restore, or change a write-off
     or an amount that was paid before Garant.
 
     The Kafka consumer's `offsets` are stored in the same transaction. A restore uses them to detect that the
@@ -305,24 +305,27 @@ def _lower_paid_before(connection: Connection, balances: Sequence[CreditBalance]
             lower_paid_before(connection, of_credit, now)
 
 
-def book_quarantined(engine: Engine, id: int, resolution: str, clock: Clock, review: bool = False) -> None:
-    """Accepts the new total of a quarantined credit that was restated (recalculated under changed rules).
-    Takes the credit out of quarantine, and books one more revision that brings the ledger to the new total.
+def book_conflicting(engine: Engine, id: int, resolution: str, clock: Clock, review: bool = False) -> None:
+    """Accepts the new total of a conflicting credit that was restated (recalculated under changed rules).
+    Resolves the conflict, and books one more revision that brings the ledger to the new total.
     The daily limits do not apply to that revision.
 
-    Raises NotFound for an unknown `id`, and InvalidRequest if the credit is in quarantine for another reason.
-    Raises Conflict if a later total is in quarantine, or if the credit contradicts the ledger in more than
+    Raises NotFound for an unknown `id`, and InvalidRequest if the credit conflicts for another reason.
+    Raises Conflict if a later total has arrived, or if the credit contradicts the ledger in more than
     its total.
     """
     with write_transaction(engine) as connection:
-        if (row := connection.execute(select(quarantine).filter_by(id=id)).first()) is None:
-            raise NotFound(f"no credit {id} in quarantine; see `garant credit quarantine`")
+        if (row := connection.execute(select(conflicting_credits).filter_by(id=id)).first()) is None:
+            raise NotFound(f"no conflicting credit {id}; see `garant credit quarantine`")
         if not row.reason.startswith(RESTATED):
             raise InvalidRequest(f"{id} is not a restated credit, so it cannot be booked; leave out --book")
         lock_bookings(connection, [row.subscription])
-        resolve_quarantined(connection, id, resolution, clock)
-        of_credit = quarantine.c.credit == row.credit, quarantine.c.reason.startswith(RESTATED)
-        if (newest := connection.scalar(select(func.max(quarantine.c.id)).where(*of_credit))) != id:
+        resolve_conflicting(connection, id, resolution, clock)
+        of_credit = (
+            conflicting_credits.c.credit == row.credit,
+            conflicting_credits.c.reason.startswith(RESTATED),
+        )
+        if (newest := connection.scalar(select(func.max(conflicting_credits.c.id)).where(*of_credit))) != id:
             raise Conflict(f"{newest} has a later total of {row.credit}; resolve {id} without --book")
         credit, now = decode_credit(row.record.encode()), clock()
         entries = _read_entries_by_credit(connection, [credit])[row.subscription, row.credit]
@@ -378,7 +381,7 @@ def publish_restored(connection: Connection, subscription: str, credit: str, now
 def _book(
     connection: Connection, received: Sequence[ReceivedCredit], now: Instant, limits: CreditLimits
 ) -> tuple[list[BookingResult], list[CreditBalance]]:
-    """Decides for each revision in turn whether it is booked, held, a repeat or quarantined, and stores the
+    """Decides for each revision in turn whether it is booked, held, a repeat or conflicting, and stores the
     new ledger entries. Returns the result of each revision, and the credit's balance after each new entry."""
     credits, day = [one.credit for one in received], local_date(now, limits.zone)
     records, entries = _read_records(connection, credits), _read_entries_by_credit(connection, credits)
@@ -395,7 +398,7 @@ def _book(
         if content in earlier or any(_is_same_revision(credit, record) for record in earlier):
             results.append("repeat")
         elif reason := _OTHER_CONTENT if earlier else _find_contradiction(credit, of_credit):
-            quarantine_credit(connection, credit, content, reason, one.origin, now)
+            store_conflicting(connection, credit, content, reason, one.origin, now)
             results.append("quarantined")
         else:
             currency, account = credit.currency, (credit.currency, credit.account)

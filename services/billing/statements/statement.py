@@ -35,7 +35,7 @@ from services.billing.statements.months import AccountMonths, read_account_month
 from services.billing.statements.sources import Sources
 from services.billing.statements.vendor_country import find_usable_seller, read_country_and_tax
 from services.billing.subscriptions.products import read_products
-from services.billing.tables import BRANDS, quarantine
+from services.billing.tables import BRANDS, conflicting_credits
 from shared.calendar import local_date, month_of, next_month
 from shared.database import Clock, read_transaction
 from shared.profile.subscription_names import name_subscriptions
@@ -116,7 +116,7 @@ def _add_ledger(
         add_calculations(credits, read_quoted_credits(connection, [one.credit for one in credits], zone))
         if figures.signed_list:
             _check_same_totals(connection, figures.signed_list, credits)
-        c = quarantine.c
+        c = conflicting_credits.c
         unbooked = connection.scalars(select(c.record).where(c.account == account, c.resolved_at.is_(None)))
         has_unbooked = any(is_for_month(json.decode(one)["period"], month, zone) for one in unbooked.all())
         seller, customer = find_usable_seller(connection, rules), _find_customer(connection, account)
@@ -178,11 +178,11 @@ def _check_same_totals(
 ) -> None:
     """Raises Unavailable if a credit's total in the ledger differs from the status service's signed list. A
     credit can change without a new revision of its month. One service may lag behind even if both have the
-    same revision of the month, so the caller should retry. Credits under review or in quarantine are exempt,
-    because a retry would not make their totals agree."""
+    same revision of the month, so the caller should retry. Conflicting credits and those under review
+    are exempt, because a retry would not make their totals agree."""
     signed = MonthlyList.model_validate_json(signed_list.partition("\n")[0])
     exempt = {one.credit for one in credits if one.is_under_review}
-    exempt.update(connection.scalars(select(quarantine.c.credit).filter_by(account=signed.account)))
+    exempt.update(connection.scalars(select(conflicting_credits.c.credit).filter_by(account=signed.account)))
     totals = {one.credit: one.total for one in credits}
     for one in signed.credits:
         if one.credit not in exempt and totals.get(one.credit) != one.total:

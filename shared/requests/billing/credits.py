@@ -104,8 +104,8 @@ class ReleaseCredits(RequestBody):
     reason: Reason
 
 
-class ResolveQuarantined(RequestBody):
-    """Records the decision on a quarantined credit."""
+class ResolveConflicting(RequestBody):
+    """Records the decision on a conflicting credit."""
 
     resolution: Reason
     book: bool = Field(default=False, description="Book the total of a credit that was restated")

@@ -22,11 +22,11 @@ from garant.events.codec import decode_credit, decode_emitted_event, decode_entr
 from garant.money import Amount, format_amount
 from services.audit.explanations.quick_explanation import explain_progressively
 from services.billing.credits.balances import compute_balances
-from services.billing.credits.conflicting import list_quarantined
+from services.billing.credits.conflicting import list_conflicting
 from services.billing.credits.events import record_use
 from services.billing.credits.holds.release import list_held_credits
 from services.billing.credits.holds.store import store_closed_months
-from services.billing.credits.ledger import ReceivedCredit, book_credits, book_quarantined, read_entries
+from services.billing.credits.ledger import ReceivedCredit, book_conflicting, book_credits, read_entries
 from services.billing.credits.limits import CreditLimits
 from services.billing.restore.database import BILLING_DATABASE, book_lost_credits
 from services.billing.tables import closed_months, credit_events, unbooked_events
@@ -99,9 +99,9 @@ class ReleasedHistory:
         with read_transaction(self.billing) as connection:
             return {one.subscription: one.review for one in list_held_credits(connection)}
 
-    def quarantined(self) -> list[tuple[str, int]]:
+    def conflicting(self) -> list[tuple[str, int]]:
         with read_transaction(self.billing) as connection:
-            return [(one.subscription, one.id) for one in list_quarantined(connection)]
+            return [(one.subscription, one.id) for one in list_conflicting(connection)]
 
 
 @pytest.fixture
@@ -142,7 +142,7 @@ def test_other_words_change_no_credit_and_hide_no_forgery(installation, publish:
     before = ours.totals()
     for upgrade in (lambda: None, ours.upgrade):
         upgrade()
-        assert (ours.totals(), ours.held(), ours.quarantined()) == (before, {}, [])
+        assert (ours.totals(), ours.held(), ours.conflicting()) == (before, {}, [])
         result = verify()
         assert (result.exit_code, "on a Python newer than 3.11" in result.output) == (0, True), result.output
         status, text = explain("stays")
@@ -169,7 +169,7 @@ def test_credits_that_change_wait_for_a_person(installation, publish: Publish) -
     ours.upgrade()
     assert ours.totals() == {"loses": "2500.00", "stays": "2500.00"}
     assert ours.held() == {"loses": "restated"}
-    assert [name for name, _ in ours.quarantined()] == changed
+    assert [name for name, _ in ours.conflicting()] == changed
     assert set(differences()) == undecided
     assert "the present rules lead to 0.00" in explain("loses")[1]
     assert [explain(one)[0] for one in ("gains", "stays", "regains")] == [0, 0, 0]
@@ -178,21 +178,21 @@ def test_credits_that_change_wait_for_a_person(installation, publish: Publish) -
     assert sorted(months) == [(one, 1, one == "loses") for one in sorted(TARGETS)]
     assert "Leave out --from-snapshot" in verify("--from-snapshot").output
 
-    for _, id in ours.quarantined():
-        book_quarantined(ours.billing, id, "as the rules say", SetClock())
+    for _, id in ours.conflicting():
+        book_conflicting(ours.billing, id, "as the rules say", SetClock())
     ours.consume()
     assert ours.totals() == dict.fromkeys(("gains", "stays", "regains"), "2500.00")
-    assert (ours.held(), ours.quarantined(), differences()) == ({}, [], {})
+    assert (ours.held(), ours.conflicting(), differences()) == ({}, [], {})
 
     for price in 2_000_000, 3_000_000:  # the ledger has other revisions with the numbers of these
         event = SubscriptionChanged("A-1", "regains", date(2026, 11, 1), Amount(price))
         publish(JOURNAL, encode_entry(ours.now, encode(event)), 0, {"rules": "7"})
     ours.run()
-    (_, first), (_, second) = ours.quarantined()
+    (_, first), (_, second) = ours.conflicting()
     assert ours.held() == {"regains": "restated"}
     with pytest.raises(Conflict, match=f"{second} has a later total"):
-        book_quarantined(ours.billing, first, "too early", SetClock())
-    book_quarantined(ours.billing, second, "the new price", SetClock())
+        book_conflicting(ours.billing, first, "too early", SetClock())
+    book_conflicting(ours.billing, second, "the new price", SetClock())
     assert (ours.totals()["regains"], ours.held()) == ("7500.00", {})
     assert [one.partition(":")[0] for one in differences()] == ["missing-entry"]  # `first` is undecided
 
@@ -213,7 +213,7 @@ def test_a_restore_does_not_turn_a_paid_restatement_into_a_debt(
         restored.consume()
         with write_transaction(upgraded.billing) as connection:
             dumped = connection.scalar(select(func.max(credit_events.c.sequence)))
-        book_quarantined(upgraded.billing, dict(upgraded.quarantined())["regains"], "agreed", SetClock())
+        book_conflicting(upgraded.billing, dict(upgraded.conflicting())["regains"], "agreed", SetClock())
         with write_transaction(upgraded.billing) as connection:
             [credit] = compute_balances(read_entries(connection, "regains"))
             paid = {"kind": "settlement", "note": "paid", "author": "rita", "settlement_key": "k"}
@@ -235,7 +235,7 @@ def test_a_restore_does_not_turn_a_paid_restatement_into_a_debt(
             return one.granted, one.open
 
         assert balance() == (0, 0)
-        book_quarantined(dump, dict(restored.quarantined())["regains"], "agreed", SetClock())
+        book_conflicting(dump, dict(restored.conflicting())["regains"], "agreed", SetClock())
         assert balance() == (250_000, 0)
 
 

@@ -19,7 +19,7 @@ from cli.audit.checks.advice import WHAT_TO_DO
 from cli.main import app
 from garant.events import EmittedEvent, JournalPosition
 from garant.events.codec import encode
-from services.billing.credits.conflicting import quarantine_credit, resolve_quarantined
+from services.billing.credits.conflicting import resolve_conflicting, store_conflicting
 from services.sla.projections.engine.history import History
 from services.sla.projections.engine.sla_projection import SlaProjection
 from shared.database import write_transaction
@@ -127,19 +127,19 @@ def test_ledger_entries_that_are_missing_changed_or_unexpected_are_named(
 
 
 @pytest.mark.usefixtures("journalled")
-def test_a_credit_in_quarantine_is_missing_until_a_person_has_decided(
+def test_a_conflicting_credit_is_missing_until_a_person_has_decided(
     publish: Publish, billing: Engine
 ) -> None:
     publish_all(publish)
     book(billing, OUTAGE_CREDIT)
     credit, data = UPTIME_CREDIT
     with write_transaction(billing) as connection:
-        quarantine_credit(
+        store_conflicting(
             connection, credit, data.decode(), "contradiction", "sla.credits/0/1/0", SetClock()()
         )
     assert set(differences()) == {f"missing-entry:{where(credit)}"}
     with write_transaction(billing) as connection:
-        resolve_quarantined(connection, 1, "settled by hand", SetClock())
+        resolve_conflicting(connection, 1, "settled by hand", SetClock())
     assert differences() == {}
 
 

@@ -145,7 +145,7 @@ def test_what_no_invoice_settles_is_settled_by_hand(engine: Engine) -> None:
     assert "after the end of the subscription" in garant("credit unsettled")
 
 
-def test_a_record_in_quarantine_is_resolved(engine: Engine) -> None:
+def test_a_conflicting_credit_is_resolved(engine: Engine) -> None:
     book(engine, credit("33.27"), CLOCK)
     book(engine, credit("99.00"), CLOCK)
     assert "other content" in garant("credit quarantine")

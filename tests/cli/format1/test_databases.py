@@ -39,7 +39,7 @@ from cli.format1.old_topics import NotConverted
 from garant.events.codec import Undecodable, decode_credit, decode_emitted_event, decode_event
 from garant.time import HOUR, MINUTE
 from services.billing import api as billing_api
-from services.billing.credits.conflicting import quarantine_credit
+from services.billing.credits.conflicting import store_conflicting
 from services.billing.settings import BillingSettings
 from services.status import api as status_api
 from services.status.page.incidents.store import all_incidents_since
@@ -250,7 +250,7 @@ def test_a_lower_price_that_was_never_refunded_is_not_charged_back(upgrade: Upgr
 
 
 @ON_SQLITE
-def test_a_credit_in_quarantine_is_recognised_when_it_comes_again(upgrade: Upgrade) -> None:
+def test_a_conflicting_credit_is_recognised_when_it_comes_again(upgrade: Upgrade) -> None:
     sql(
         upgrade.old["billing"],
         "INSERT INTO quarantine SELECT 1, 'old', 'why', account, subscription, credit, revision, amount,"
@@ -260,7 +260,7 @@ def test_a_credit_in_quarantine_is_recognised_when_it_comes_again(upgrade: Upgra
     records = {one.value for _, one in upgrade.records(CREDITS)}
     with upgrade.engines["billing"].begin() as connection:
         for one in records:
-            quarantine_credit(connection, decode_credit(one), one.decode(), "why", "where", upgrade.clock())
+            store_conflicting(connection, decode_credit(one), one.decode(), "why", "where", upgrade.clock())
     seen = sql(upgrade.new["billing"], "SELECT times_seen FROM quarantine ORDER BY id")
     assert seen == [(2,)] + [(1,)] * (len(records) - 1)
 

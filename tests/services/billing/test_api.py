@@ -229,17 +229,17 @@ def test_a_held_credit_is_listed_and_released(billing: Billing, http: TestClient
     assert http.get("/subscriptions/S-1/next-invoice").json()["total"] == "30000.00"
 
 
-def test_a_contradiction_is_in_quarantine_until_it_is_resolved(billing: Billing, http: TestClient) -> None:
+def test_a_conflicting_credit_is_listed_until_it_is_resolved(billing: Billing, http: TestClient) -> None:
     billing.book(credit("33.27"))
     billing.book(credit("99.00"))
     (unsettled,) = http.get("/unsettled").json()["credits"]
     assert (unsettled["amount"], unsettled["reason"]) == ("33.27", "unknown-subscription")
-    (quarantined,) = http.get("/quarantine").json()
-    assert (quarantined["amount"], quarantined["times_seen"]) == ("99.00", 1)
-    assert json.loads(quarantined["record"])["amount"] == "99.00"
+    (conflicting,) = http.get("/quarantine").json()
+    assert (conflicting["amount"], conflicting["times_seen"]) == ("99.00", 1)
+    assert json.loads(conflicting["record"])["amount"] == "99.00"
     body = {"resolution": "told the operators"}
     assert http.post(f"/quarantine/{2**63}/resolution", json=body).status_code == 422
-    assert http.post(f"/quarantine/{quarantined['id']}/resolution", json=body).status_code == 204
+    assert http.post(f"/quarantine/{conflicting['id']}/resolution", json=body).status_code == 204
     assert http.get("/quarantine").json() == []
 
 

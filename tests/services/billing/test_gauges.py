@@ -1,4 +1,4 @@
-"""Billing's gauges say what is in the ledger, held, in quarantine and in the outbox."""
+"""Billing's gauges say what is in the ledger, held, conflicting and in the outbox."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from tests.services.billing.kit.basics import ON_BOTH, Billing, credit, gauge
 
 
 @ON_BOTH
-def test_the_gauges_show_what_is_granted_held_quarantined_and_unsent(billing: Billing) -> None:
+def test_the_gauges_show_what_is_granted_held_conflicting_and_unsent(billing: Billing) -> None:
     billing.start()
     billing.book(credit("50.00"))
     billing.book(credit("-20.00", total="30.00", revision=2))

@@ -238,9 +238,9 @@ def test_stored_warnings_that_are_missing_doubled_or_altered_are_found(example: 
         assert example.check(dump) == {(kind, name)}
 
 
-def test_only_poison_may_be_in_quarantine(example: Example) -> None:
+def test_only_poison_may_conflict_with_the_ledger(example: Example) -> None:
     row = {"id": 1, "credit": "S/uptime/2026-01", "revision": 1, "reason": "other content", "record": "{}"}
-    dump = replace(example.dump, quarantine=[row])
+    dump = replace(example.dump, conflicting_credits=[row])
     assert example.check(dump) == {("wrong", "S/uptime/2026-01#1")}
     poison = PoisonRecord("sla.credits", None, b"{}", "ignored", "contradicts the ledger")
     assert example.check(dump, poison=[poison]) == set()

@@ -1,4 +1,4 @@
-"""The routes for credits that are held, unsettled or in quarantine."""
+"""The routes for credits that are held, unsettled or conflicting."""
 
 from __future__ import annotations
 
@@ -12,17 +12,17 @@ from sqlalchemy import Engine, Row, func, select
 from garant.client.billing.credits import HeldCreditResponse, QuarantinedCreditResponse, ReleasedResponse
 from garant.client.billing.invoices import UnsettledResponse
 from garant.money import parse_amount
-from services.billing.credits.conflicting import list_quarantined, resolve_quarantined
+from services.billing.credits.conflicting import list_conflicting, resolve_conflicting
 from services.billing.credits.holds.release import HeldCredit, list_held_credits, release_credits
-from services.billing.credits.ledger import book_quarantined
+from services.billing.credits.ledger import book_conflicting
 from services.billing.credits.sums import HELD_CREDITS
 from services.billing.invoices.unsettled import list_unsettled
 from services.billing.runtime.change_cache import ChangeCache
 from shared.database import Clock, read_transaction, write_transaction
-from shared.requests.billing.credits import ReleaseCredits, ResolveQuarantined
+from shared.requests.billing.credits import ReleaseCredits, ResolveConflicting
 from shared.web.paging import PAGED, CutPage, PageById, PageByNumber
 
-QuarantineId = Annotated[int, Path(ge=1, lt=2**63)]
+ConflictId = Annotated[int, Path(ge=1, lt=2**63)]
 
 
 def review_routes(
@@ -73,20 +73,20 @@ def review_routes(
         }
 
     @routes.get("/quarantine", responses=PAGED, response_model=list[QuarantinedCreditResponse])
-    def quarantine(page: Annotated[PageByNumber, Query()], cut: CutPage) -> Sequence[Row[Any]]:
+    def conflicting_credits(page: Annotated[PageByNumber, Query()], cut: CutPage) -> Sequence[Row[Any]]:
         """Lists credits that contradict the ledger and wait for a decision."""
         with read_transaction(engine) as connection:
-            quarantined = list_quarantined(connection, page.after, page.limit + 1)
-        return list(cut(quarantined, page, lambda one: one.id))
+            conflicting = list_conflicting(connection, page.after, page.limit + 1)
+        return list(cut(conflicting, page, lambda one: one.id))
 
     @routes.post("/quarantine/{id}/resolution", status_code=204)
-    def resolve(id: QuarantineId, body: ResolveQuarantined) -> Response:
-        """Records the decision on a credit in quarantine."""
+    def resolve(id: ConflictId, body: ResolveConflicting) -> Response:
+        """Records the decision on a conflicting credit."""
         if body.book:
-            book_quarantined(engine, id, body.resolution, clock, review_claims)
+            book_conflicting(engine, id, body.resolution, clock, review_claims)
         else:
             with write_transaction(engine) as connection:
-                resolve_quarantined(connection, id, body.resolution, clock)
+                resolve_conflicting(connection, id, body.resolution, clock)
         return Response(status_code=204)
 
     return routes

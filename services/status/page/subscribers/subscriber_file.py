@@ -141,7 +141,7 @@ def read_subscribers(
     ids = _index_components(components)
     meanings = ids | {fold_text(name): choice for name, choice in choices.items()}
     obstacles = [(row, _read_address(row.cells["email"]).lower(), _find_obstacle(row)) for row in table.rows]
-    # One inactive or quarantined row excludes all other rows with that address.
+    # One inactive or bouncing row excludes all other rows with that address.
     stopped = {address: why for _, address, why in obstacles if why and why[0] in ("inactive", "quarantined")}
     found = SubscriberTable(table.ignored_columns)
     for row, address, own_obstacle in obstacles:

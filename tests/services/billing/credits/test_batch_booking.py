@@ -28,12 +28,12 @@ from services.billing.tables import (
     CREDIT_OUTBOX,
     EVENT_OUTBOX,
     closed_months,
+    conflicting_credits,
     credit_events,
     credit_outbox,
     ledger_entries,
     limit_checks,
     positions,
-    quarantine,
     releases,
 )
 from shared.database import event_outbox, write_transaction
@@ -50,7 +50,7 @@ from tests.services.billing.kit.restores import Restorable
 from tests.services.billing.kit.service import wait_for
 
 LIMITS = CreditLimits(Amount(9_000), Amount(12_000), "Europe/Zurich")
-TABLES = (ledger_entries, limit_checks, credit_events, credit_outbox, quarantine)
+TABLES = (ledger_entries, limit_checks, credit_events, credit_outbox, conflicting_credits)
 
 
 def book_together(billing, credits, limits=LIMITS, offsets=None):
@@ -114,7 +114,7 @@ def test_credits_booked_together_leave_the_same_tables_as_one_by_one(billing, ki
     assert {row.hold_reason for row in read_rows(billing, limit_checks)} == {
         *(None, "account-day", "day", "held-credit")
     }
-    assert len({row.reason for row in read_rows(billing, quarantine)}) >= 3
+    assert len({row.reason for row in read_rows(billing, conflicting_credits)}) >= 3
 
 
 @ON_BOTH

@@ -1,4 +1,4 @@
-"""Each credit is booked once for ever; what contradicts the ledger is quarantined, never booked, never
+"""Each credit is booked once for ever; what contradicts the ledger is kept aside, never booked, never
 dropped."""
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ from garant.errors import NotFound
 from garant.events import Credit
 from garant.events.codec import Undecodable, decode_credit, encode
 from garant.money import Amount
-from services.billing.credits.conflicting import list_quarantined, resolve_quarantined
+from services.billing.credits.conflicting import list_conflicting, resolve_conflicting
 from shared.database import write_transaction
 from tests.services.billing.kit.basics import CREDIT, ON_BOTH, Billing, book_credit, credit
 
@@ -23,7 +23,7 @@ def test_a_record_that_comes_again_after_any_time_changes_nothing(billing: Billi
     billing.issue("2026-01-01")
     assert [billing.book(record) for _ in range(3)] == ["repeat"] * 3
     assert billing.open_amounts() == {CREDIT: "0.00"}
-    assert billing.read(list_quarantined) == []
+    assert billing.read(list_conflicting) == []
 
 
 def test_a_record_with_a_field_that_we_do_not_know_is_booked_whatever_is_in_it(billing: Billing) -> None:
@@ -60,23 +60,23 @@ def test_a_record_with_a_field_that_we_do_not_know_is_booked_whatever_is_in_it(b
     ],
 )
 @ON_BOTH
-def test_a_record_that_contradicts_the_ledger_is_quarantined_until_a_person_decides(
+def test_a_record_that_contradicts_the_ledger_waits_until_a_person_decides(
     billing: Billing, other: Credit
 ) -> None:
     billing.book(credit("33.27"))
     assert [billing.book(other) for _ in range(2)] == ["quarantined"] * 2
     assert billing.open_amounts() == {CREDIT: "33.27"}
-    (quarantined,) = billing.read(list_quarantined)
-    assert (quarantined.times_seen, quarantined.amount, quarantined.origin) == (
+    (conflicting,) = billing.read(list_conflicting)
+    assert (conflicting.times_seen, conflicting.amount, conflicting.origin) == (
         2,
         other.amount,
         "sla.credits/0/7/0",
     )
     with write_transaction(billing.engine) as connection:
-        resolve_quarantined(connection, quarantined.id, "told the operators", billing.clock)
-    assert billing.read(list_quarantined) == []
+        resolve_conflicting(connection, conflicting.id, "told the operators", billing.clock)
+    assert billing.read(list_conflicting) == []
     with pytest.raises(NotFound), write_transaction(billing.engine) as connection:
-        resolve_quarantined(connection, quarantined.id, "again", billing.clock)
+        resolve_conflicting(connection, conflicting.id, "again", billing.clock)
 
 
 @pytest.mark.parametrize(

@@ -73,7 +73,7 @@ def set_clock(billing: Billing, now: str) -> None:
         pytest.param([credit("99.99")], "0.01", "booked", id="exactly the limit"),
         pytest.param([credit("100.00")], "0.01", "held", id="one rappen more"),
         pytest.param([credit("5000.00")], "100.00", "booked", id="a held credit does not count"),
-        pytest.param([credit("60.00"), credit("90.00")], "40.00", "booked", id="nor does one in quarantine"),
+        pytest.param([credit("60.00"), credit("90.00")], "40.00", "booked", id="nor does a conflicting one"),
         pytest.param(
             [credit("80.00"), credit("-80.00", total="0.00", revision=2)],
             "100.00",

@@ -20,17 +20,17 @@ def hundredths(money: str) -> int:
 def check_billing(
     dump: Dump, emitted: dict[int, list[EmittedEvent]], published: Published, report: Report
 ) -> None:
-    """Compare ledger and warnings with the emitted events. Only poison may be in quarantine."""
+    """Compare ledger and warnings with the emitted events. Only poison may conflict with the ledger."""
     events = [one for in_partition in emitted.values() for one in in_partition]
     lost = {error.id for error in report.errors if error.kind == "lost"}
     _check_ledger(dump, [one for one in events if "credit" in one.event], lost, report)
     _check_warnings(dump, [one for one in events if one.event["type"] in WARNINGS], lost, report)
     poison = {one.value for one in published.poison}
-    for row in dump.quarantine:
+    for row in dump.conflicting_credits:
         if str(row["record"]).encode() not in poison:
-            text = f"in quarantine: {row['reason']}: {row['record']}"
+            text = f"conflicting: {row['reason']}: {row['record']}"
             report.add("billing", "wrong", f"{row['credit']}#{row['revision']}", text)
-    report.counts["in quarantine"] += len(dump.quarantine)
+    report.counts["conflicting"] += len(dump.conflicting_credits)
 
 
 def _check_ledger(dump: Dump, credits: list[EmittedEvent], lost: set[str], report: Report) -> None:

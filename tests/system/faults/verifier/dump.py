@@ -22,7 +22,7 @@ TOPICS = (*EMITTED, JOURNAL, *SOURCES, DEAD_LETTERS)
 QUERIES = {
     "ledger": "SELECT * FROM ledger_entries ORDER BY sequence",
     "warnings": "SELECT * FROM quota_warnings ORDER BY journal_partition, journal_offset, journal_index",
-    "quarantine": "SELECT * FROM quarantine ORDER BY id",
+    "conflicting_credits": "SELECT * FROM quarantine ORDER BY id",
     "declared": "SELECT sequence, subscription, event FROM subscription_events ORDER BY sequence",
 }
 _GIVE_UP_AFTER_S: Final = 60
@@ -55,7 +55,7 @@ class Dump:
     """The first offset that the broker still has, by topic and partition."""
     ledger: list[Row] = field(default_factory=list)
     warnings: list[Row] = field(default_factory=list)
-    quarantine: list[Row] = field(default_factory=list)
+    conflicting_credits: list[Row] = field(default_factory=list)
     declared: list[Row] = field(default_factory=list)
 
     def of(self, topic: str) -> list[Record]:
