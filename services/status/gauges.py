@@ -11,7 +11,7 @@ from collections.abc import Mapping, Sequence
 
 from prometheus_client import Gauge
 
-from garant.client.status.targets import Condition
+from garant.client.status.targets import UptimeStatus
 from garant.errors import Unavailable
 from services.audit.budgets.budget_book import BudgetBook
 from services.audit.budgets.budgets import BudgetGroup
@@ -63,15 +63,15 @@ async def targets_not_up(projection: PageProjection, views: TargetViews, now_ms:
     state = projection.state
     async for name in with_pauses(views.perhaps_not_up(now_ms)):
         view = views.find(name, now_ms)
-        if view is None or view.since is None or view.condition is Condition.UP:
+        if view is None or view.since is None or view.status is UptimeStatus.UP:
             continue
         # A removed target keeps its last state for a while. A target that no agent has ever named is reported
         # by another producer.
-        is_gone = view.settings is not None or name in state.removed or view.condition is Condition.SILENT
+        is_gone = view.settings is not None or name in state.removed or view.status is UptimeStatus.SILENT
         if view.source is None and is_gone:
             continue
         is_planned = view.maintenance is not None and not view.maintenance.overrunning
-        found[name, "maintenance" if is_planned else view.condition.value] = view.since / 1_000
+        found[name, "maintenance" if is_planned else view.status.value] = view.since / 1_000
     return found
 
 

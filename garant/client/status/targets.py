@@ -17,9 +17,9 @@ from garant.client.status.maintenance import PlannedDowntime
 Measuring = Literal["measured", "silent", "removed"]
 
 
-class Condition(StrEnum):
-    """The state of a status page component at one instant, which is the worst state among the component's
-    targets."""
+class UptimeStatus(StrEnum):
+    """Whether a target or a status page component is up at one instant. A component has the worst status
+    among its targets. Webhooks, notifications and `uptime.json` have it in a field named `condition`."""
 
     UP = "up"
     DOWN = "down"

@@ -6,7 +6,7 @@ from typing import Annotated, Literal
 
 from pydantic import AfterValidator, BaseModel, ConfigDict, Field
 
-from garant.client.status.targets import Condition
+from garant.client.status.targets import UptimeStatus
 from garant.errors import InvalidValue
 from garant.events import MAX_CHECKS, MAX_LOCATIONS, MAX_REFERENCE_HOSTS
 from shared.requests.status.checks import HostText, ProbeCheck, PromQlText
@@ -71,7 +71,7 @@ class TargetPage(PageByNumber):
     """Filters and paging for the list of targets."""
 
     q: str = Field(default="", max_length=200, description="A part of the name, id or host")
-    state: Condition | None = None
+    state: UptimeStatus | None = None
     target: list[str] = Field(default=[], max_length=100, description="Only these ids; may be repeated")
 
 

@@ -36,7 +36,7 @@ async def test_every_codec_is_read_and_only_what_was_committed_counts(topics, tm
         async with reading(topics, tmp_path / "status.snapshot") as page:
             await until(lambda page=page: page.consumer.caught_up)
             await page.consumer.read_to_end(UPTIME_CHANGES)
-            assert page.conditions() == [UP, DOWN] * 3
+            assert page.statuses() == [UP, DOWN] * 3
             assert [one.event.version for one in page.projection.judged_terms()] == ["kept"]
             assert page.consumer.problems() == []
 
@@ -93,9 +93,9 @@ async def test_terms_that_release_0_1_0_took_for_accepted_leave_the_page(topics,
         def promised():
             return page.projection.site(NOW).components["shop"].months[0].target_percent
 
-        assert (promised(), page.conditions()) == ("99.9", [UP])  # all that it knows without Kafka
+        assert (promised(), page.statuses()) == ("99.9", [UP])  # all that it knows without Kafka
         await until(lambda: page.consumer.caught_up)
-        assert (promised(), page.conditions()) == ("99", [UP])
+        assert (promised(), page.statuses()) == ("99", [UP])
         assert [one.verdict for one in page.projection.judged_terms()] == ["accepted", "rejected"]
 
 
@@ -111,7 +111,7 @@ async def test_outages_are_shown_while_the_journal_cannot_be_read(topics, tmp_pa
     await publish(topics, changed("down", NOW - HOUR))
     async with reading(topics, snapshot) as page:
         await until(lambda: page.consumer.caught_up)
-        assert page.conditions() == [UP, DOWN]
+        assert page.statuses() == [UP, DOWN]
         assert "sla.journal" in page.consumer.problems()[0]
         with pytest.raises(Unavailable, match=r"sla\.journal"):
             page.consumer.check_caught_up(TERMS_EVENTS)

@@ -51,9 +51,9 @@ def dispatch(it, at=None):
     return [about.get("phase") or about["condition"] for about in public], own
 
 
-def turn(it, target, condition, at):
+def turn(it, target, status, at):
     it.wait(at - it.clock())
-    it.record(state(at, condition, target))
+    it.record(state(at, status, target))
     return dispatch(it, at + MINUTE)
 
 

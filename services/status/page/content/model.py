@@ -19,7 +19,7 @@ from msgspec.structs import replace
 from garant.choices import LANGUAGES, Language, PeriodLength
 from garant.client.status.incidents import Impact, Status
 from garant.client.status.maintenance import Phase, PlannedDowntime, ShownPhase, show_phase
-from garant.client.status.targets import Condition
+from garant.client.status.targets import UptimeStatus
 from garant.client.support.profile import Brand
 from garant.time import MINUTE
 from services.sla.projections.measures.timeline import NEVER
@@ -165,8 +165,8 @@ class Month(Struct, frozen=True):
     excluded: ExcludedDowntime | None = None
 
 
-class ConditionChange(Struct, frozen=True):
-    """A change of a component's condition at `at`, as listed in the history and the feeds.
+class StatusChange(Struct, frozen=True):
+    """A change of a component's status at `at`, as listed in the history and the feeds.
 
     `id` is stable. `confirmed_at` is when the change became certain. `corrected` means that the change comes
     from a correction by staff, and `imported` that it comes from a former monitor. `planned` means that
@@ -176,8 +176,8 @@ class ConditionChange(Struct, frozen=True):
     id: str
     component: str
     at: int
-    condition: Condition
-    before: Condition
+    status: UptimeStatus
+    before: UptimeStatus
     confirmed_at: int
     causes: tuple[FailureCause, ...] = ()
     corrected: bool = False
@@ -186,14 +186,14 @@ class ConditionChange(Struct, frozen=True):
 
     @property
     def state(self) -> str:
-        """The new condition, or "maintenance" for planned downtime."""
-        return "maintenance" if self.planned and self.condition is Condition.DOWN else self.condition.value
+        """The new status, or "maintenance" for planned downtime."""
+        return "maintenance" if self.planned and self.status is UptimeStatus.DOWN else self.status.value
 
     @property
     def state_before(self) -> str:
         """Like `state`, for `before`. A change from down to down is one between planned and unplanned."""
-        was_planned = self.planned != (self.condition is Condition.DOWN)
-        return "maintenance" if was_planned and self.before is Condition.DOWN else self.before.value
+        was_planned = self.planned != (self.status is UptimeStatus.DOWN)
+        return "maintenance" if was_planned and self.before is UptimeStatus.DOWN else self.before.value
 
 
 class ComponentOutage(Struct, frozen=True):
@@ -226,19 +226,19 @@ class Correction(Struct, frozen=True, order=True):
 class Component(Struct, frozen=True):
     """A component, which is one row of the status page.
 
-    `since` is when its `condition` began, `as_of` is the time of its last report, and `known_since` is the
+    `since` is when its `status` began, `as_of` is the time of its last report, and `known_since` is the
     time of its earliest data. All three are None before the first report.
 
     `days` has up to 90 days, today last. `months` has up to 13 months and `outages` their outages, both the
     newest first. `corrections` covers the same months. `impact` comes from the component's worst open
-    incident, and affects neither its condition nor its figures. `planned` means that it is down only for
+    incident, and affects neither its status nor its figures. `planned` means that it is down only for
     maintenance.
     """
 
     id: str
     name: Texts
     description: Texts
-    condition: Condition
+    status: UptimeStatus
     since: int | None
     as_of: int | None
     days: tuple[Day, ...]
@@ -251,9 +251,9 @@ class Component(Struct, frozen=True):
     planned: bool = False
 
     @property
-    def shown_condition(self) -> Condition:
-        """The condition for summaries and badges, in which planned downtime is no outage."""
-        return Condition.UP if self.planned else self.condition
+    def shown_status(self) -> UptimeStatus:
+        """The status for summaries and badges, in which planned downtime is no outage."""
+        return UptimeStatus.UP if self.planned else self.status
 
 
 class Group(Struct, frozen=True):
@@ -474,7 +474,7 @@ class PostedUpdate(Struct, frozen=True):
     update: Update
 
 
-Subject = ConditionChange | PostedUpdate | MaintenanceWindow
+Subject = StatusChange | PostedUpdate | MaintenanceWindow
 """The change, incident update or maintenance that a feed entry is about."""
 
 
@@ -558,7 +558,7 @@ class Site(Struct, frozen=True):
     components: Mapping[str, Component]
     incidents: tuple[Incident, ...]
     maintenance: tuple[MaintenanceWindow, ...]
-    changes: Mapping[date, tuple[ConditionChange, ...]]
+    changes: Mapping[date, tuple[StatusChange, ...]]
     consumed_until: int | None = None
     """While Kafka is unreachable, the time (ms) up to which all events were read."""
     decides_credits: bool = True

@@ -1,4 +1,4 @@
-"""Computes one component's part of the page: its condition, days, months, outages and changes.
+"""Computes one component's part of the page: its status, days, months, outages and changes.
 
 The figures come from the same functions as credits, with the component treated as a subscription to its
 targets. Days and months are recomputed only from the first one that an event or the clock has changed.
@@ -13,7 +13,7 @@ from itertools import groupby
 from msgspec import Struct
 from msgspec.structs import replace
 
-from garant.client.status.targets import Condition
+from garant.client.status.targets import UptimeStatus
 from garant.time import MINUTE
 from services.audit.figures.measured_outages import MeasuredOutage, list_outages
 from services.sla.projections.measures.availability import (
@@ -32,17 +32,17 @@ from services.status.page.content.model import (
     MONTHS,
     SHORT_GAP_MS,
     Component,
-    ConditionChange,
     Correction,
     Day,
     Figure,
     Month,
+    StatusChange,
 )
 from services.status.page.history.component_states import (
-    ConditionSpan,
+    StatusSpan,
     component_outages,
-    condition_changes,
-    conditions_between,
+    status_changes,
+    statuses_between,
     without_short_gaps,
 )
 from services.status.page.history.figures import (
@@ -84,7 +84,7 @@ class PageTime(Struct, frozen=True):
     silent_after_ms: int
     ahead_since: Mapping[str, int] = {}
     """The targets whose last result is dated in the future, each with when that was noticed (ms). The
-    condition of their components is unknown."""
+    status of their components is unknown."""
 
 
 def page_time(at: int, zone: str, silent_after_ms: int, consumed_until: int | None = None) -> PageTime:
@@ -110,8 +110,8 @@ class ComponentHistory(Struct):
     settled_until: int = -NEVER
     days: dict[date, Day] = {}
     months: dict[date, Month] = {}
-    changes: dict[date, tuple[ConditionChange, ...]] = {}
-    """The component's changes of condition by month, each month's newest first."""
+    changes: dict[date, tuple[StatusChange, ...]] = {}
+    """The component's changes of status by month, each month's newest first."""
     component: Component | None = None
 
     @property
@@ -121,14 +121,14 @@ class ComponentHistory(Struct):
 
 
 def refresh(history: ComponentHistory, terms: TermsVersions, now: PageTime) -> set[date]:
-    """Brings `history` up to date. Returns the months whose list of condition changes is now different."""
+    """Brings `history` up to date. Returns the months whose list of status changes is now different."""
     last_report = history.last_report_at
     fresh_since = last_report - now.silent_after_ms
     silent = last_report < now.at - now.silent_after_ms
     first_known = min(each.first_known for each in history.targets)
-    spans: list[ConditionSpan] = []
+    spans: list[StatusSpan] = []
     measured: list[MeasuredOutage] = []
-    outages, changes = [], dict[date, tuple[ConditionChange, ...]]()
+    outages, changes = [], dict[date, tuple[StatusChange, ...]]()
     if first_known < NEVER:
         timelines = [each.timeline for each in history.targets]
         lasting_until = -NEVER if silent else now.counted_until
@@ -138,7 +138,7 @@ def refresh(history: ComponentHistory, terms: TermsVersions, now: PageTime) -> s
         start = _first_instant(view, timelines, now)
         known_until = max(each.known_until for each in timelines)
         end = max(known_until + 1, start + 1, calendar.next_day_start(now.today, now.zone))
-        # Conditions and outages are what the probes found: failed requests are in the figures only.
+        # Statuses and outages are what the probes found: failed requests are in the figures only.
         probed = view
         if any(each.counts for each in timelines):
             probed = _view(history.config, [replace(each, counts=[]) for each in counted], starts_on, terms)
@@ -147,7 +147,7 @@ def refresh(history: ComponentHistory, terms: TermsVersions, now: PageTime) -> s
             replace(_lasting(each, last_report + 1, fresh_since), maintenance={}, counts=[], exclusions={})
             for each in timelines
         ]
-        spans = conditions_between(
+        spans = statuses_between(
             without_windows(_view(history.config, shown, starts_on, terms)), start, last_report + 1
         )
         until = max(known_until + 1, now.counted_until)
@@ -160,12 +160,12 @@ def refresh(history: ComponentHistory, terms: TermsVersions, now: PageTime) -> s
         # A gap that has just begun may still turn out to be short.
         is_new_gap = (
             spans
-            and spans[-1][2] is Condition.UNMEASURED
+            and spans[-1][2] is UptimeStatus.UNMEASURED
             and now.counted_until - spans[-1][0] <= SHORT_GAP_MS
         )
-        # The last condition goes on, so planned downtime can become an outage without a new report.
+        # The last status goes on, so planned downtime can become an outage without a new report.
         listed = spans[:-1] + [(at, NEVER, last) for at, _, last in spans[-1:] if not is_new_gap]
-        found = condition_changes(history.config.id, listed, now.shown_from, history.targets, measured)
+        found = status_changes(history.config.id, listed, now.shown_from, history.targets, measured)
         changes = _by_month(found, now.zone)
         outages = component_outages(history.config.id, availabilities, history.targets, measured)
         if has_exclusions(probed):
@@ -183,19 +183,19 @@ def refresh(history: ComponentHistory, terms: TermsVersions, now: PageTime) -> s
         month for month in changes | history.changes if changes.get(month) != history.changes.get(month)
     }
     history.changes = changes
-    condition, since = Condition.SILENT, last_report if last_report > -NEVER else None
+    status, since = UptimeStatus.SILENT, last_report if last_report > -NEVER else None
     if noticed := [now.ahead_since[one] for one in history.config.targets if one in now.ahead_since]:
         since = last_report = min(noticed)
     elif spans and not silent:
-        since, _, condition = spans[-1]
-    if condition is Condition.DOWN:
+        since, _, status = spans[-1]
+    if status is UptimeStatus.DOWN:
         since = min([spans[-1][0], *(one.starts_at for one in measured if one.ends_at is None)])
-    planned = condition is Condition.DOWN and is_planned_downtime(history.targets, now.at)
+    planned = status is UptimeStatus.DOWN and is_planned_downtime(history.targets, now.at)
     component = Component(
         history.config.id,
         history.config.name,
         history.config.description,
-        condition,
+        status,
         since,
         last_report if last_report > -NEVER else None,
         tuple(history.days.values()),
@@ -364,7 +364,7 @@ def _mark_corrected(corrections: CorrectionIndex, view: SubscriptionView, month:
     return replace(month, corrected=any(corrections.between(start, end)))
 
 
-def _by_month(changes: Sequence[ConditionChange], zone: str) -> dict[date, tuple[ConditionChange, ...]]:
+def _by_month(changes: Sequence[StatusChange], zone: str) -> dict[date, tuple[StatusChange, ...]]:
     """Groups `changes` (oldest first) by local month. Within each month, the newest comes first."""
     months = groupby(changes, key=lambda change: calendar.month_of(calendar.local_date(change.at, zone)))
     return {month: tuple(reversed(list(found))) for month, found in months}

@@ -1,4 +1,4 @@
-"""The condition of a component at each instant, and the changes and outages that follow from it.
+"""The status of a component at each instant, and the changes and outages that follow from it.
 
 A component is down if any of its targets is down, else unmeasured if any target is not known to be up, else
 up. Credits follow the same rule, except that the page also shows downtime during excluded maintenance.
@@ -10,7 +10,7 @@ from bisect import bisect_left, bisect_right
 from collections.abc import Iterator, Sequence
 from hashlib import sha256
 
-from garant.client.status.targets import Condition
+from garant.client.status.targets import UptimeStatus
 from services.audit.figures.measured_outages import MeasuredOutage, combine_outages
 from services.sla.projections.measures.availability import (
     Availability,
@@ -21,7 +21,7 @@ from services.sla.projections.measures.availability import (
 from services.sla.projections.measures.credit_amounts import clip
 from services.sla.projections.measures.spans import merge_overlaps
 from services.sla.projections.measures.timeline import NEVER
-from services.status.page.content.model import SHORT_GAP_MS, ComponentOutage, ConditionChange, FailureCause
+from services.status.page.content.model import SHORT_GAP_MS, ComponentOutage, FailureCause, StatusChange
 from services.status.page.history.target_history import (
     CorrectionIndex,
     TargetHistory,
@@ -32,15 +32,15 @@ from services.status.page.history.target_history import (
     state_index,
 )
 
-ConditionSpan = tuple[int, int, Condition]
-"""The start and end (ms, half-open) of a component's condition. Adjacent spans have different conditions."""
+StatusSpan = tuple[int, int, UptimeStatus]
+"""The start and end (ms, half-open) of a component's status. Adjacent spans have different statuses."""
 
-_CONDITION = {
-    Availability.UP: Condition.UP,
-    Availability.UNMEASURED: Condition.UNMEASURED,
-    Availability.NO_DATA: Condition.UNMEASURED,
-    Availability.NO_DATA_SINCE_DOWN: Condition.UNMEASURED,
-    Availability.DOWN: Condition.DOWN,
+_STATUS = {
+    Availability.UP: UptimeStatus.UP,
+    Availability.UNMEASURED: UptimeStatus.UNMEASURED,
+    Availability.NO_DATA: UptimeStatus.UNMEASURED,
+    Availability.NO_DATA_SINCE_DOWN: UptimeStatus.UNMEASURED,
+    Availability.DOWN: UptimeStatus.DOWN,
 }
 
 
@@ -49,68 +49,66 @@ def public_id(*parts: object) -> str:
     return sha256("\0".join(map(str, parts)).encode()).hexdigest()[:20]
 
 
-def conditions_between(view: SubscriptionView, start: int, end: int) -> list[ConditionSpan]:
-    """A component's conditions from `start` to `end`. The condition is "silent" until the first data arrives.
+def statuses_between(view: SubscriptionView, start: int, end: int) -> list[StatusSpan]:
+    """A component's statuses from `start` to `end`. The status is "silent" until the first data arrives.
     Remove maintenance from the timelines in `view` first, or else it would hide downtime from the page."""
-    spans: list[ConditionSpan] = []
+    spans: list[StatusSpan] = []
     for begins, ends, availability in availability_between(view, start, end):
-        condition = _CONDITION[availability]
+        status = _STATUS[availability]
         if not spans and availability is Availability.NO_DATA:
-            condition = Condition.SILENT
-        if spans and spans[-1][2] is condition:
+            status = UptimeStatus.SILENT
+        if spans and spans[-1][2] is status:
             begins = spans.pop()[0]
-        spans.append((begins, ends, condition))
+        spans.append((begins, ends, status))
     return spans
 
 
-def without_short_gaps(
-    spans: Sequence[ConditionSpan], targets: Sequence[TargetHistory]
-) -> list[ConditionSpan]:
-    """Merges each short gap in monitoring into the preceding condition, for the page's list of changes. A gap
+def without_short_gaps(spans: Sequence[StatusSpan], targets: Sequence[TargetHistory]) -> list[StatusSpan]:
+    """Merges each short gap in monitoring into the preceding status, for the page's list of changes. A gap
     that staff have corrected is kept. Figures still count the gap."""
-    kept: list[ConditionSpan] = []
+    kept: list[StatusSpan] = []
     corrections = index_staff_corrections(targets)
-    for begins, ends, condition in spans:
+    for begins, ends, status in spans:
         is_short_gap = (
-            condition is Condition.UNMEASURED
+            status is UptimeStatus.UNMEASURED
             and ends - begins <= SHORT_GAP_MS
             and ends < spans[-1][1]
             and not any(corrections.between(begins, ends))
         )
-        if kept and (is_short_gap or kept[-1][2] is condition):
+        if kept and (is_short_gap or kept[-1][2] is status):
             kept[-1] = kept[-1][0], ends, kept[-1][2]
         else:
-            kept.append((begins, ends, condition))
+            kept.append((begins, ends, status))
     return kept
 
 
-def condition_changes(
+def status_changes(
     component: str,
-    spans: Sequence[ConditionSpan],
+    spans: Sequence[StatusSpan],
     since: int,
     targets: Sequence[TargetHistory],
     outages: Sequence[MeasuredOutage],
-) -> list[ConditionChange]:
-    """Returns the component's changes of condition from `since` on, oldest first. Before the first of the
-    `spans`, the condition is taken to be "silent". `outages` are those of the `targets`."""
+) -> list[StatusChange]:
+    """Returns the component's changes of status from `since` on, oldest first. Before the first of the
+    `spans`, the status is taken to be "silent". `outages` are those of the `targets`."""
     by_age = sorted(index_staff_corrections(targets).all, key=lambda one: one.at)
     corrected_at = {int(edge): int(one.at) for one in by_age for edge in (one.starts_at, one.ends_at)}
     imports = [(target, CorrectionIndex(target.imported)) for target in targets if target.imported]
 
-    def make_change(at: int, condition: Condition, before: Condition, planned: bool) -> ConditionChange:
+    def make_change(at: int, status: UptimeStatus, before: UptimeStatus, planned: bool) -> StatusChange:
         confirmed_at, causes = corrected_at.get(at, 0), set[FailureCause]()
         for target in targets:
             if (index := state_index(target, at)) is not None:
                 confirmed_at = max(confirmed_at, target.confirmed_at[index])
                 causes.update(target.causes[index])
-        return ConditionChange(
-            public_id(component, at, condition),
+        return StatusChange(
+            public_id(component, at, status),
             component,
             at,
-            condition,
+            status,
             before,
             confirmed_at or at,
-            shown_causes(causes) if condition is Condition.DOWN else (),
+            shown_causes(causes) if status is UptimeStatus.DOWN else (),
             at in corrected_at,
             at not in corrected_at and any(is_imported(target, at, own) for target, own in imports),
             planned,
@@ -118,31 +116,31 @@ def condition_changes(
 
     starts = list(_mark_planned(spans, outages))
     return [
-        make_change(at, condition, starts[index - 1][1] if index else Condition.SILENT, planned)
-        for index, (at, condition, planned) in enumerate(starts)
-        if at >= since and condition is not Condition.SILENT
+        make_change(at, status, starts[index - 1][1] if index else UptimeStatus.SILENT, planned)
+        for index, (at, status, planned) in enumerate(starts)
+        if at >= since and status is not UptimeStatus.SILENT
     ]
 
 
 def _mark_planned(
-    spans: Sequence[ConditionSpan], outages: Sequence[MeasuredOutage]
-) -> Iterator[tuple[int, Condition, bool]]:
-    """Yields the start, condition and `ConditionChange.planned` of each span. Planned downtime is split where
+    spans: Sequence[StatusSpan], outages: Sequence[MeasuredOutage]
+) -> Iterator[tuple[int, UptimeStatus, bool]]:
+    """Yields the start, status and `StatusChange.planned` of each span. Planned downtime is split where
     it overruns or another target has an outage, because subscribers must hear of that outage."""
     unplanned = merge_overlaps(
         (one.unplanned_from, one.ends_at or NEVER) for one in outages if one.maintenance != "within"
     )
     edges = [at for span in unplanned for at in span]
     any_planned, planned = any(one.maintenance for one in outages), False
-    for begins, ends, condition in spans:
-        if condition is Condition.DOWN and any_planned:
+    for begins, ends, status in spans:
+        if status is UptimeStatus.DOWN and any_planned:
             first = bisect_right(edges, begins)
             for passed, at in enumerate([begins, *edges[first : bisect_left(edges, ends)]], first):
                 planned = passed % 2 == 0  # after an even number of edges, no unplanned outage is going on
-                yield at, condition, planned
+                yield at, status, planned
         else:
-            yield begins, condition, planned
-            planned &= condition is not Condition.UP
+            yield begins, status, planned
+            planned &= status is not UptimeStatus.UP
 
 
 def component_outages(

@@ -37,7 +37,6 @@ from garant.time import plausible_instant
 from services.sla.projections.measures.timeline import NEVER, Timeline, extend_observation
 from services.status.page.content.config import PageConfig, add_components
 from services.status.page.content.model import (
-    ConditionChange,
     Group,
     Incident,
     MaintenanceText,
@@ -45,6 +44,7 @@ from services.status.page.content.model import (
     Scope,
     Site,
     SlaDocument,
+    StatusChange,
     mark_incidents,
 )
 from services.status.page.history.component_history import ComponentHistory, page_time, refresh
@@ -175,7 +175,7 @@ class PageProjection:
         self.watch = TargetWatch(self.state.targets, (*self.state.configured, *self.state.declared))
         self._components: list[ComponentHistory] = []
         self._by_target: dict[str, list[ComponentHistory]] = {}
-        self._changes: dict[date, tuple[ConditionChange, ...]] = {}
+        self._changes: dict[date, tuple[StatusChange, ...]] = {}
         self._months_changed = set[date]()
         self._judged: list[JudgedTerms] | None = None
         self._accepted_of: list[JudgedTerms] | None = None

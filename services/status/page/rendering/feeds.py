@@ -13,9 +13,9 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from garant.client.status.maintenance import Phase
-from garant.client.status.targets import Condition
+from garant.client.status.targets import UptimeStatus
 from garant.time import DAY, format_instant
-from services.status.page.content.model import ConditionChange, MaintenanceWindow, PostedUpdate, Site, Subject
+from services.status.page.content.model import MaintenanceWindow, PostedUpdate, Site, StatusChange, Subject
 from services.status.page.rendering.locale import Locale
 from services.status.page.rendering.plain_text import displayable, one_line
 from services.status.page.rendering.renderer import fill_template
@@ -62,7 +62,7 @@ def newest_subjects(site: Site) -> list[Subject]:
     return [subject for _, subject in nlargest(NEWEST, _subjects(site), key=lambda one: one[0])]
 
 
-def newest_changes(site: Site, most: int) -> list[ConditionChange]:
+def newest_changes(site: Site, most: int) -> list[StatusChange]:
     """Returns up to `most` of the newest state changes, skipping components that are not on the page."""
     every = (change for month in sorted(site.changes, reverse=True) for change in site.changes[month])
     return list(islice((change for change in every if change.component in site.components), most))
@@ -149,7 +149,7 @@ def _urn(name: str) -> str:
 def feed_entry(subject: Subject, site: Site, locale: Locale) -> FeedEntry:
     """Builds the entry that feeds and chat messages show for a change, incident update or maintenance."""
     match subject:
-        case ConditionChange():
+        case StatusChange():
             return _change_entry(subject, site, locale)
         case PostedUpdate():
             return _update_entry(subject, locale)
@@ -157,14 +157,14 @@ def feed_entry(subject: Subject, site: Site, locale: Locale) -> FeedEntry:
             return _maintenance_entry(subject, site, locale)
 
 
-def _change_entry(change: ConditionChange, site: Site, locale: Locale) -> FeedEntry:
+def _change_entry(change: StatusChange, site: Site, locale: Locale) -> FeedEntry:
     component = site.components[change.component]
     title = f"{locale.label(component.name, component.id)}{locale.text('colon')}"
     title += locale.text(f"state_{change.state}")
     lines = [f"{title}, {_local_and_utc(change.at, site, locale)}"]
-    if change.before is not Condition.SILENT:
+    if change.before is not UptimeStatus.SILENT:
         before = locale.text(f"state_{change.state_before}")
-        lines.append(locale.text("change_before", condition=before))
+        lines.append(locale.text("change_before", status=before))
     if change.state == "down":
         lines.append(locale.text("cause", causes=locale.causes(change.causes)))
     if change.corrected:

@@ -8,7 +8,7 @@ from typing import Literal
 from msgspec import Struct
 
 from garant.client.status.incidents import Impact
-from garant.client.status.targets import Condition
+from garant.client.status.targets import UptimeStatus
 from services.status.page.content.model import IMPACTS, Component, Site
 from services.status.page.rendering.locale import Locale
 
@@ -51,13 +51,13 @@ class Counts(Struct, frozen=True):
 
 def count(components: Iterable[Component]) -> Counts:
     every = list(components)
-    conditions = [component.shown_condition for component in every]
+    statuses = [component.shown_status for component in every]
     states = [component_state(component) for component in every if component.impact != "none"]
     return Counts(
         total=len(every),
-        down=conditions.count(Condition.DOWN),
-        unmeasured=conditions.count(Condition.UNMEASURED),
-        silent=conditions.count(Condition.SILENT),
+        down=statuses.count(UptimeStatus.DOWN),
+        unmeasured=statuses.count(UptimeStatus.UNMEASURED),
+        silent=statuses.count(UptimeStatus.SILENT),
         maintenance=sum(component.maintenance_now for component in every),
         critical=states.count("critical"),
         incident=states.count("incident"),
@@ -66,13 +66,13 @@ def count(components: Iterable[Component]) -> Counts:
 
 def component_state(component: Component) -> State:
     """Returns the state to display. Maintenance and non-critical incidents do not hide an outage."""
-    if component.impact == "critical" and component.shown_condition is not Condition.DOWN:
+    if component.impact == "critical" and component.shown_status is not UptimeStatus.DOWN:
         return "critical"
-    if component.shown_condition is Condition.UP and component.impact != "none":
+    if component.shown_status is UptimeStatus.UP and component.impact != "none":
         return "incident"
-    if component.shown_condition is Condition.UP and component.maintenance_now:
+    if component.shown_status is UptimeStatus.UP and component.maintenance_now:
         return "maintenance"
-    return component.condition.value
+    return component.status.value
 
 
 def open_impact(site: Site) -> Impact:
@@ -100,10 +100,8 @@ def overall_sentence(site: Site, locale: Locale) -> str:
         return locale.text(f"overall_{state}")
     if state == "down" and counts.total == counts.down > 1:
         return locale.text("overall_all_down")
-    conditions = (Condition.DOWN,) if state == "down" else (Condition.UNMEASURED, Condition.SILENT)
-    affected = [
-        component for component in site.components.values() if component.shown_condition in conditions
-    ]
+    statuses = (UptimeStatus.DOWN,) if state == "down" else (UptimeStatus.UNMEASURED, UptimeStatus.SILENT)
+    affected = [component for component in site.components.values() if component.shown_status in statuses]
     if len(affected) == 1:
         name = locale.label(affected[0].name, affected[0].id)
         return locale.text(f"overall_{state}_one", name=name)

@@ -18,7 +18,7 @@ from msgspec.structs import replace
 
 from garant.choices import LANGUAGES, Language
 from garant.time import DAY, MINUTE
-from services.status.page.content.model import Component, ConditionChange, Group, MaintenanceWindow, Site
+from services.status.page.content.model import Component, Group, MaintenanceWindow, Site, StatusChange
 from services.status.page.rendering.badges import component_badge, favicon, overall_badge
 from services.status.page.rendering.feeds import (
     CHANGES_MOST,
@@ -64,7 +64,7 @@ class PageFile(Struct, frozen=True):
 
 class SiteFiles:
     """Lists the files of `site`. `default` is the language of files whose path names no language. `changed`
-    has the ids of the components whose condition has just changed, which makes their pages urgent."""
+    has the ids of the components whose status has just changed, which makes their pages urgent."""
 
     def __init__(
         self, site: Site, default: Language, renderer: PageRenderer, changed: Collection[str] = ()
@@ -141,15 +141,13 @@ class SiteFiles:
     def _front_pages(self) -> Iterator[PageFile]:
         """Yields the front page in each language, and in the default language at the root of the site."""
         site, every = self._site, list(self._site.components.values())
-        not_up = [one for one in every if (one.condition != "up" or one.impact != "none") and not site.silent]
+        not_up = [one for one in every if (one.status != "up" or one.impact != "none") and not site.silent]
         others = (one for one in self._entries if not one.has_open_incident)
         latest = nsmallest(LATEST, others, key=lambda one: one.state != "down")
         values: dict[str, Any] = {
             "grouped": len(every) > GROUPED_OVER,
             "groups": [(group, members) for group in site.groups if (members := site.members(group))],
-            "not_up": sorted(
-                not_up, key=lambda one: (one.shown_condition != "down", one.impact != "critical")
-            ),
+            "not_up": sorted(not_up, key=lambda one: (one.shown_status != "down", one.impact != "critical")),
             "works": _current_maintenance(site)[::-1][:_MAINTENANCE_MOST],
             "active": [one for one in self._entries if one.has_open_incident],
             "latest": latest,
@@ -261,7 +259,7 @@ def _current_maintenance(site: Site) -> list[MaintenanceWindow]:
     return [one for one in site.maintenance if one.shown_phase not in ("done", "cancelled")]
 
 
-def _by_day[Dated: (ConditionChange, TimelineEntry)](
+def _by_day[Dated: (StatusChange, TimelineEntry)](
     changes: Sequence[Dated], zone: str
 ) -> list[tuple[date, Sequence[Dated]]]:
     """Groups changes or timeline entries, given the newest first, by local date. It uses binary search,
@@ -277,8 +275,8 @@ def _by_day[Dated: (ConditionChange, TimelineEntry)](
 
 
 def _split_day(
-    changes: Sequence[ConditionChange], entries: Sequence[TimelineEntry]
-) -> Iterator[tuple[str, Sequence[ConditionChange], Sequence[TimelineEntry]]]:
+    changes: Sequence[StatusChange], entries: Sequence[TimelineEntry]
+) -> Iterator[tuple[str, Sequence[StatusChange], Sequence[TimelineEntry]]]:
     """Splits a busy day's changes and entries (newest first) into pages, and yields each with its folder.
     "1/" is the oldest page and "" is the newest, so a new change leaves the numbered pages as they are."""
     end, entries_end = len(changes), len(entries)

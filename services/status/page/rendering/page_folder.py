@@ -84,7 +84,7 @@ class PageFolder:
         call. After each file, `progress` gets the paths written so far. Raises OSError.
         """
         turn_ends = time.monotonic() + _TURN_S
-        changed = {one.id for one in site.components.values() if self._has_new_condition(one)}
+        changed = {one.id for one in site.components.values() if self._has_new_status(one)}
         forgotten = 0 if self._waiting else _FORGOTTEN_PER_S * abs(site.written_at - self._counted_at) / 1_000
         self._recent_changes = min(max(self._recent_changes - forgotten, 0) + len(changed), _RECENT_MOST)
         self._counted_at = site.written_at
@@ -143,10 +143,10 @@ class PageFolder:
             if shown["resolved_at"] is None or shown["resolved_at"] > format_instant(since)
         )
 
-    def _has_new_condition(self, component: Component) -> bool:
+    def _has_new_status(self, component: Component) -> bool:
         before = self._components.get(component.id, component)
-        return (before.condition, before.since, before.maintenance_now, before.impact, before.planned) != (
-            component.condition,
+        return (before.status, before.since, before.maintenance_now, before.impact, before.planned) != (
+            component.status,
             component.since,
             component.maintenance_now,
             component.impact,

@@ -18,7 +18,7 @@ from markupsafe import Markup
 
 from garant.choices import Language
 from garant.time import format_instant
-from services.status.page.content.model import Component, ConditionChange, Day, Site
+from services.status.page.content.model import Component, Day, Site, StatusChange
 from services.status.page.rendering import uptime_bars
 from services.status.page.rendering.locale import LOCALES, Locale
 from services.status.page.rendering.overall_state import (
@@ -73,7 +73,7 @@ class PageRenderer:
             depends = (self.shown_values(component), site.zone, formats)
             return self._fragment(key, depends, lambda: parts.component_line(component, with_bars))
 
-        def change_entry(change: ConditionChange) -> Markup:
+        def change_entry(change: StatusChange) -> Markup:
             key = ("change", change.id, language, way)
             depends = (change, site.components[change.component].name, site.zone, formats)
             return self._fragment(key, depends, lambda: parts.change_entry(change))

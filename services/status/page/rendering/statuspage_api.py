@@ -13,7 +13,7 @@ from typing import Any
 
 import msgspec
 
-from garant.client.status.targets import Condition
+from garant.client.status.targets import UptimeStatus
 from garant.time import format_instant
 from services.status.page.content.model import (
     Component,
@@ -90,7 +90,7 @@ def statuspage_documents(site: Site, locale: Locale) -> Iterator[tuple[str, byte
 
 
 def uptime_document(site: Site, locale: Locale) -> bytes:
-    """Returns `api/uptime.json`: each component's condition and its figures for this month so far."""
+    """Returns `api/uptime.json`: each component's status and its figures for this month so far."""
     components = []
     for one in site.components.values():
         month = one.months[0] if one.months else None
@@ -98,7 +98,7 @@ def uptime_document(site: Site, locale: Locale) -> bytes:
             {
                 "id": one.id,
                 "name": locale.label(one.name, one.id),
-                "condition": one.condition.value,
+                "condition": one.status.value,
                 "since": None if one.since is None else format_instant(one.since),
                 "as_of": None if one.as_of is None else format_instant(one.as_of),
                 "maintenance": one.maintenance_now,
@@ -215,7 +215,7 @@ def _affected(
     because Statuspage has no status for "unknown"."""
     affected = []
     for id, name in site.name_components(ids, scope).items():
-        gone = Component(id, name, {}, Condition.UP, None, None, (), (), ())
+        gone = Component(id, name, {}, UptimeStatus.UP, None, None, (), (), ())
         affected.append(
             (components.get(id) or _component(gone, 0, None, locale, site)) | {"name": locale.label(name, id)}
         )

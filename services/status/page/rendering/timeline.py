@@ -14,7 +14,7 @@ from typing import Literal
 
 from msgspec import Struct
 
-from garant.client.status.targets import Condition
+from garant.client.status.targets import UptimeStatus
 from garant.time import MINUTE
 from services.sla.projections.measures.timeline import NEVER
 from services.status.page.content.model import Component, ComponentOutage, Incident, Site
@@ -144,8 +144,8 @@ def _entry(
 
 
 def _state(outage: ComponentOutage, component: Component) -> _State:
-    if component.condition is Condition.UP:
+    if component.status is UptimeStatus.UP:
         return "up"
-    if component.condition is Condition.DOWN:
+    if component.status is UptimeStatus.DOWN:
         return "up" if outage.ends_at is not None else "maintenance" if component.planned else "down"
     return "silent" if outage.ends_at in (None, component.since) else "up"

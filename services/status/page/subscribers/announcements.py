@@ -9,24 +9,24 @@ from datetime import timedelta
 
 from msgspec import Struct
 
-from garant.client.status.targets import Condition
+from garant.client.status.targets import UptimeStatus
 from services.status.page.content.model import (
     DAYS,
     MONTHS,
     ComponentOutage,
-    ConditionChange,
     Correction,
     Incident,
     PostedUpdate,
     Site,
+    StatusChange,
     Subject,
     Update,
 )
 from shared.calendar import add_months, dates, local_date, month_of
 
-_KNOWN = (Condition.UP, Condition.DOWN)
+_KNOWN = (UptimeStatus.UP, UptimeStatus.DOWN)
 _CURRENT = ("announced", "running")
-UpsAndDowns = Mapping[str, Sequence[ConditionChange]]
+UpsAndDowns = Mapping[str, Sequence[StatusChange]]
 
 
 class Announcement(Struct, frozen=True):
@@ -75,7 +75,7 @@ def find_announcements(site: Site, since: int) -> Iterator[Announcement]:
     for month in sorted(site.changes):
         for change in reversed(site.changes[month]):
             is_measured = not change.corrected and not change.imported
-            if change.confirmed_at > since and change.condition in _KNOWN and is_measured:
+            if change.confirmed_at > since and change.status in _KNOWN and is_measured:
                 yield Announcement(f"change/{change.id}", change.confirmed_at, (change.component,), change)
     for news, update in announce_updates(site.incidents):
         if update.at > since and update.notify_subscribers:
@@ -101,30 +101,30 @@ def find_announcements(site: Site, since: int) -> Iterator[Announcement]:
 def find_ups_and_downs(site: Site) -> UpsAndDowns:
     """Each component's changes between up, down and maintenance, the oldest first. Unmeasured time is
     ignored, so "up, unmeasured, up" is no change."""
-    changes: dict[str, list[ConditionChange]] = {}
+    changes: dict[str, list[StatusChange]] = {}
     for month in sorted(site.changes):
         for one in reversed(site.changes[month]):
             own = changes.setdefault(one.component, [])
-            if one.condition in _KNOWN and one.state != (own[-1].state if own else "up"):
+            if one.status in _KNOWN and one.state != (own[-1].state if own else "up"):
                 own.append(one)
     return changes
 
 
-def differs_from_last_known(site: Site, change: ConditionChange, changes: UpsAndDowns | None = None) -> bool:
+def differs_from_last_known(site: Site, change: StatusChange, changes: UpsAndDowns | None = None) -> bool:
     """Whether `change` differs from the component's last known state before it. When calling
     repeatedly, pass the result of `find_ups_and_downs` as `changes`."""
     own = (changes or find_ups_and_downs(site)).get(change.component, ())
     index = bisect_left(own, change.at, key=lambda one: one.at)
-    if change.before is change.condition and own and own[-1].at > change.at:
+    if change.before is change.status and own and own[-1].at > change.at:
         return (
             False  # downtime was relabelled after it had ended, and a webhook would take it for a new outage
         )
     return (own[index - 1].state if index else "up") != change.state
 
 
-def ended_outage(site: Site, change: ConditionChange) -> ComponentOutage | None:
+def ended_outage(site: Site, change: StatusChange) -> ComponentOutage | None:
     """Returns the outage that `change` ends, or None if it ends no outage."""
-    outages = site.components[change.component].outages if change.condition is Condition.UP else ()
+    outages = site.components[change.component].outages if change.status is UptimeStatus.UP else ()
     return next((one for one in outages if one.ends_at == change.at), None)
 
 
@@ -152,14 +152,14 @@ def group_for_email(announcements: Iterable[Announcement]) -> list[tuple[Announc
     says how long the outage lasted.
     """
     found = list(announcements)
-    changes = [one.subject for one in found if isinstance(one.subject, ConditionChange)]
+    changes = [one.subject for one in found if isinstance(one.subject, StatusChange)]
     latest_changes = {change.component: change for change in sorted(changes, key=lambda change: change.at)}
     groups: dict[str, list[Announcement]] = {}
     for one in found:
         if isinstance(one.subject, Correction):
             groups.setdefault("corrected", []).append(one)
-        elif not isinstance(one.subject, ConditionChange):
+        elif not isinstance(one.subject, StatusChange):
             groups[one.key] = [one]
         elif one.subject is latest_changes[one.subject.component]:
-            groups.setdefault(f"change {one.subject.condition}", []).append(one)
+            groups.setdefault(f"change {one.subject.status}", []).append(one)
     return [tuple(group) for group in groups.values()]

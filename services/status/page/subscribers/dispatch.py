@@ -17,7 +17,7 @@ from sqlalchemy import Connection, Engine, delete, func, or_, select
 
 from garant.time import DAY, Instant
 from services.status.metrics import ANNOUNCEMENTS
-from services.status.page.content.model import ConditionChange, Incident, MaintenanceWindow, Site
+from services.status.page.content.model import Incident, MaintenanceWindow, Site, StatusChange
 from services.status.page.subscribers.announcements import (
     Announcement,
     UpsAndDowns,
@@ -106,7 +106,7 @@ class Dispatcher:
                 changed = {
                     ("component", one.components[0])
                     for one in fresh
-                    if isinstance(one.subject, ConditionChange) and not one.subject.planned
+                    if isinstance(one.subject, StatusChange) and not one.subject.planned
                 }
                 reached: Bookmarks = dict.fromkeys(changed - bookmarks.keys(), TargetAlerted())
                 messages = list(find_messages(site, changes, {**bookmarks, **reached}, now))
@@ -167,7 +167,7 @@ def _note(
         for one in found
         if one.key in new
         and not (one.components and added.issuperset(f"component/{id}" for id in one.components))
-        and (not isinstance(one.subject, ConditionChange) or differs_from_last_known(site, one.subject, past))
+        and (not isinstance(one.subject, StatusChange) or differs_from_last_known(site, one.subject, past))
         and (one.kind != "maintenance" or _is_for_subscribers(connection, one.key))
     ]
 

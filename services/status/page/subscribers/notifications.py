@@ -7,16 +7,16 @@ from collections.abc import Sequence
 from typing import Any
 
 from garant.choices import Language
-from garant.client.status.targets import Condition
+from garant.client.status.targets import UptimeStatus
 from garant.time import HOUR, format_instant
 from services.status.page.content.model import (
-    ConditionChange,
     Correction,
     Incident,
     MaintenanceWindow,
     PostedUpdate,
     Scope,
     Site,
+    StatusChange,
     Texts,
     in_every_language,
 )
@@ -85,7 +85,7 @@ def _body(site: Site, language: Language, about: messages.About) -> dict[str, An
 def _about(site: Site, group: tuple[Announcement, ...], language: Language) -> messages.About:
     subject = group[0].subject
     match subject:
-        case ConditionChange():
+        case StatusChange():
             return _components_changed(site, group, language)
         case PostedUpdate():
             return _incident_update(site, subject, language)
@@ -110,7 +110,7 @@ def _about(site: Site, group: tuple[Announcement, ...], language: Language) -> m
             )
 
 
-def _describe_change(site: Site, change: ConditionChange, language: Language) -> messages.ComponentChange:
+def _describe_change(site: Site, change: StatusChange, language: Language) -> messages.ComponentChange:
     """A recovery states the outage's length, unless an earlier outage ended within an hour before this one
     began. Rate limiting may have hidden that outage, so the length would understate the downtime."""
     component, outage = site.components[change.component], ended_outage(site, change)
@@ -127,10 +127,10 @@ def _describe_change(site: Site, change: ConditionChange, language: Language) ->
 def _components_changed(
     site: Site, group: Sequence[Announcement], language: Language
 ) -> messages.ComponentsChanged:
-    changes = [one.subject for one in group if isinstance(one.subject, ConditionChange)]
+    changes = [one.subject for one in group if isinstance(one.subject, StatusChange)]
     in_order = sorted(changes, key=lambda one: one.at)[:_CHANGES_MOST]
     return messages.ComponentsChanged(
-        condition="down" if in_order[0].condition is Condition.DOWN else "up",
+        condition="down" if in_order[0].status is UptimeStatus.DOWN else "up",
         components=tuple(_describe_change(site, one, language) for one in in_order),
         unlisted=len(changes) - len(in_order),
     )

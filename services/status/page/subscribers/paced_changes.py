@@ -13,10 +13,10 @@ from collections.abc import Iterator, Mapping, Sequence
 from msgspec import Struct
 from msgspec.structs import replace
 
-from garant.client.status.targets import Condition
+from garant.client.status.targets import UptimeStatus
 from garant.time import DAY, MINUTE
 from services.sla.projections.measures.timeline import NEVER
-from services.status.page.content.model import ConditionChange, Site
+from services.status.page.content.model import Site, StatusChange
 from services.status.page.subscribers.announcements import Announcement, UpsAndDowns
 from services.status.page.subscribers.bookmarks import (
     Bookmarks,
@@ -65,29 +65,29 @@ def find_messages(
 ) -> Iterator[PacedMessage]:
     """The messages that are due: one for the components that are back up, one for those that are down."""
     previous = {id: bookmark_of(bookmarks, "message", id, Reached(0)).at for id in site.components}
-    announcements: dict[Condition, dict[str, Announcement]] = {}
+    announcements: dict[UptimeStatus, dict[str, Announcement]] = {}
     told_until, told_next = dict[str, int](), dict[str, TargetAlerted]()
     for id, component in site.components.items():
         if not isinstance(told := bookmarks.get(("component", id)), TargetAlerted):
             continue
         change = _change_to_tell(_without_maintenance(site, ups_and_downs.get(id, ())), told.until, now)
-        is_down, at = change is not None and change.condition is Condition.DOWN, change.at if change else 0
+        is_down, at = change is not None and change.status is UptimeStatus.DOWN, change.at if change else 0
         is_new = change and at > told.until and _is_measured(change) and change.confirmed_at > now - STALE_MS
         # A correction or a late result can make an earlier message wrong. A lagging page must not.
         was_told_wrong = is_down != (told.down_at is not None) and site.as_of > previous[id] + MINUTE
         # An outage that has left the page has no change that ends it, so one is made up.
         if not is_down and at <= told.until:
-            back_up = ConditionChange(id, id, now, Condition.UP, Condition.DOWN, now)
-            change = back_up if component.condition is Condition.UP else None
+            back_up = StatusChange(id, id, now, UptimeStatus.UP, UptimeStatus.DOWN, now)
+            change = back_up if component.status is UptimeStatus.UP else None
         if change and (is_new or was_told_wrong):
             # The wrong message also went to people who had subscribed after this change.
             news = Announcement(f"change/{change.id}", change.confirmed_at if is_new else None, (id,), change)
-            announcements.setdefault(change.condition, {})[id] = news
+            announcements.setdefault(change.status, {})[id] = news
             told_until[id] = told.until
             told_next[id] = TargetAlerted(max(at, told.until), at if is_down else None)
-    for condition, changes in announcements.items():
+    for status, changes in announcements.items():
         sort = down_sort("component", (told_until[id] for id in changes), now)
-        pace = Finding({}, "component.up" if condition is Condition.UP else sort)
+        pace = Finding({}, "component.up" if status is UptimeStatus.UP else sort)
         if not is_held_back(pace, bookmarks, now):
             number, reached = max(now, max(previous.values()) + 1), dict(note_sent(pace, bookmarks, now))
             for id in changes:
@@ -96,10 +96,10 @@ def find_messages(
             previous = previous | dict.fromkeys(changes, number)
 
 
-def _without_maintenance(site: Site, changes: Sequence[ConditionChange]) -> list[ConditionChange]:
+def _without_maintenance(site: Site, changes: Sequence[StatusChange]) -> list[StatusChange]:
     """A component's changes without the downtime that the posts about a maintenance report: planned downtime,
     and the overrun of a public maintenance. Downtime that outlasts such an overrun is an outage again."""
-    kept: list[ConditionChange] = []
+    kept: list[StatusChange] = []
     for index, change in enumerate(changes):
         at, id = change.at, change.component
         if change.state == "down" and index and changes[index - 1].state == "maintenance":
@@ -113,21 +113,21 @@ def _without_maintenance(site: Site, changes: Sequence[ConditionChange]) -> list
     return kept
 
 
-def _change_to_tell(changes: Sequence[ConditionChange], told_until: int, now: int) -> ConditionChange | None:
+def _change_to_tell(changes: Sequence[StatusChange], told_until: int, now: int) -> StatusChange | None:
     """Returns the change to announce, normally the latest. If the component keeps going down and up (flaps),
     returns the outage that revealed the flapping instead. Flapping ends after `SETTLED_MS` in one state, or
     once the component was announced as up."""
     outage_starts: list[int] = []
     flapping = None
     for following, change in enumerate(changes, 1):
-        if change.condition is Condition.DOWN and _is_measured(change):
+        if change.status is UptimeStatus.DOWN and _is_measured(change):
             outage_starts.append(change.at)
             flapping = flapping or (change if is_third_outage(outage_starts) else None)
         lasted_ms = (changes[following].at if following < len(changes) else now) - change.at
-        if lasted_ms >= SETTLED_MS or (change.condition is Condition.UP and change.at <= told_until):
+        if lasted_ms >= SETTLED_MS or (change.status is UptimeStatus.UP and change.at <= told_until):
             flapping = None
     return flapping or (changes[-1] if changes else None)
 
 
-def _is_measured(change: ConditionChange) -> bool:
+def _is_measured(change: StatusChange) -> bool:
     return not change.corrected and not change.imported

@@ -12,7 +12,6 @@ from typing import Annotated, Any
 from fastapi import APIRouter, Path, Query, Response
 
 from garant.client.status.targets import (
-    Condition,
     GroupResponse,
     LocationResponse,
     ProbingResponse,
@@ -20,6 +19,7 @@ from garant.client.status.targets import (
     TargetDetailsResponse,
     TargetResponse,
     TrialResponse,
+    UptimeStatus,
 )
 from garant.errors import Conflict, InvalidRequest
 from garant.events import DowntimeCorrected, TargetConfigured
@@ -110,16 +110,16 @@ def target_routes(
         """Returns the locations that publish directly to Kafka, the status page's groups, and the number of
         targets by state. A new target's default locations come from this list, which is why locations that
         staff added are left out."""
-        states, listed = dict.fromkeys(Condition, 0), views.list_targets(clock())
+        states, listed = dict.fromkeys(UptimeStatus, 0), views.list_targets(clock())
         for view in listed:
-            states[view.condition] += 1
+            states[view.status] += 1
         return ProbingResponse(
             locations=[
                 LocationResponse(location=name, reported_at=format_instant(at))
                 for name, at in sorted(kafka_locations(projection.state, results).items())
             ],
             groups=[GroupResponse(group=one.id, name=dict(one.name)) for one in projection.config.groups],
-            states={condition.value: count for condition, count in states.items()},
+            states={status.value: count for status, count in states.items()},
             targets_by_location=Counter(name for view in listed if view.source for name in view.locations),
         )
 
@@ -129,11 +129,11 @@ def target_routes(
     ) -> list[TargetResponse]:
         """Lists the targets that are probed, starting with those that are down. The header `Garant-Total` has
         the number of targets on all pages."""
-        listing = views.list_down if page.state is Condition.DOWN else views.list_targets
+        listing = views.list_down if page.state is UptimeStatus.DOWN else views.list_targets
         found = [
             view
             for view in (views.list_among(page.target, clock()) if page.target else listing(clock()))
-            if (page.state is None or view.condition == page.state)
+            if (page.state is None or view.status == page.state)
             and (not page.q or matches(page.q, f"{view.name} {view.target} {view.host or ''}"))
         ]
         response.headers["Garant-Total"] = str(len(found))
@@ -303,7 +303,7 @@ def _target_fields(view: TargetView, month: Month | None, projection: PageProjec
         "name": view.name,
         "host": view.host,
         "source": view.source,
-        "state": view.condition.value,
+        "state": view.status.value,
         "since": view.since,
         "outage": view.outage,
         "maintenance": view.maintenance,

@@ -7,7 +7,7 @@ from typing import Annotated
 
 from fastapi import APIRouter, Query
 
-from garant.client.status.targets import Condition, Measuring, MeasuringProblems
+from garant.client.status.targets import Measuring, MeasuringProblems, UptimeStatus
 from garant.time import format_instant
 from services.status.page.history.projection import PageProjection
 from services.status.registry.targets.target_view import TargetView, TargetViews
@@ -76,4 +76,4 @@ def _judge(view: TargetView, *, is_removed: bool) -> Measuring:
     # A removed target keeps its last state for a while, but is probed only if an agent's file lists it.
     if is_removed and view.source is None:
         return "removed"
-    return "measured" if view.condition in (Condition.UP, Condition.DOWN) else "silent"
+    return "measured" if view.status in (UptimeStatus.UP, UptimeStatus.DOWN) else "silent"

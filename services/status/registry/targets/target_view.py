@@ -10,8 +10,8 @@ from msgspec import Struct
 from msgspec.structs import asdict, replace
 
 from garant.client.status.targets import (
-    Condition,
     ExclusionResponse,
+    UptimeStatus,
 )
 from garant.errors import NotFound
 from garant.events import Check, TargetConfigured, TargetDeclared
@@ -41,7 +41,7 @@ from shared.clock import Clock
 from shared.targets.checks import TRIAL_PREFIX
 
 Source = Literal["console", "file"]
-_ORDER = {Condition.DOWN: 0, Condition.UNMEASURED: 1, Condition.SILENT: 2, Condition.UP: 3}
+_ORDER = {UptimeStatus.DOWN: 0, UptimeStatus.UNMEASURED: 1, UptimeStatus.SILENT: 2, UptimeStatus.UP: 3}
 _GONE_AFTER_MS = 31 * DAY
 _PROBED_MS = 10 * MINUTE
 """After this long without a result, a target is assumed to be gone from the agents' configuration files."""
@@ -49,14 +49,14 @@ _PROBED_MS = 10 * MINUTE
 
 class TargetView(Struct, frozen=True):
     """A target's settings, state and latest results. `source` says where it is configured, and is None if it
-    no longer is. `since` is when `condition` began, and `as_of` is the time of the last report (both ms).
+    no longer is. `since` is when `status` began, and `as_of` is the time of the last report (both ms).
     A target that is down has an `outage`, and may have a `maintenance` that explains it."""
 
     target: str
     source: Source | None
     settings: TargetConfigured | TargetDeclared | None
     configured: ConfiguredTarget | None
-    condition: Condition
+    status: UptimeStatus
     since: int | None
     as_of: int | None
     results: Results
@@ -108,12 +108,12 @@ class TargetViews:
             source = "console"
         elif is_probed:
             source = "file"
-        condition, since, as_of = _state_of(history, now_ms - self._silent_after_ms)
+        status, since, as_of = _state_of(history, now_ms - self._silent_after_ms)
         if (noticed_at := self._projection.ahead_since.get(target)) is not None:
-            condition, since, as_of = Condition.SILENT, noticed_at, noticed_at
+            status, since, as_of = UptimeStatus.SILENT, noticed_at, noticed_at
         settings = configured.event if configured and source == "console" else declared
-        view = TargetView(target, source, settings, configured, condition, since, as_of, results)
-        if history and condition is Condition.DOWN:
+        view = TargetView(target, source, settings, configured, status, since, as_of, results)
+        if history and status is UptimeStatus.DOWN:
             for outage in outages_since(history, now_ms, now_ms, state.terms, corrected=True)[-1:]:
                 maintenance = find_covering_maintenance(history, outage, now_ms)
                 view = replace(view, since=outage.starts_at, outage=outage, maintenance=maintenance)
@@ -133,7 +133,7 @@ class TargetViews:
     def list_down(self, now_ms: int) -> list[TargetView]:
         """Like `list_targets`, but returns only targets that are down. It is fast however many are up."""
         return [
-            one for one in self._list(self.perhaps_not_up(now_ms), now_ms) if one.condition is Condition.DOWN
+            one for one in self._list(self.perhaps_not_up(now_ms), now_ms) if one.status is UptimeStatus.DOWN
         ]
 
     def list_among(self, names: Iterable[str], now_ms: int) -> list[TargetView]:
@@ -145,7 +145,7 @@ class TargetViews:
     def _list(self, names: Iterable[str], now_ms: int) -> list[TargetView]:
         found = (self.find(name, now_ms) for name in names)
         listed = (one for one in found if one and _is_listed(one, now_ms))
-        return sorted(listed, key=lambda one: (_ORDER[one.condition], one.name.casefold(), one.target))
+        return sorted(listed, key=lambda one: (_ORDER[one.status], one.name.casefold(), one.target))
 
     def perhaps_not_up(self, now_ms: int) -> list[str]:
         """Returns the ids of the targets not recently reported as up. It is fast even for thousands."""
@@ -249,17 +249,19 @@ def _is_known(history: TargetHistory | None) -> bool:
     )
 
 
-def _state_of(history: TargetHistory | None, silent_before: int) -> tuple[Condition, int | None, int | None]:
-    """Returns the target's condition, when that began, and when it was last reported (ms, None if never)."""
+def _state_of(
+    history: TargetHistory | None, silent_before: int
+) -> tuple[UptimeStatus, int | None, int | None]:
+    """Returns the target's status, when that began, and when it was last reported (ms, None if never)."""
     if history is None or not history.timeline.changed_at:
-        return Condition.SILENT, None, None
+        return UptimeStatus.SILENT, None, None
     timeline = history.timeline
     as_of, index = timeline.observed_until, len(timeline.states) - 1
     if as_of < silent_before:
-        return Condition.SILENT, as_of, as_of
+        return UptimeStatus.SILENT, as_of, as_of
     while index and timeline.states[index - 1] == timeline.states[-1]:
         index -= 1
-    return Condition(timeline.states[-1]), timeline.changed_at[index], as_of
+    return UptimeStatus(timeline.states[-1]), timeline.changed_at[index], as_of
 
 
 def describe_exclusion(id: str, exclusion: Exclusion, warnings: Iterable[str] = ()) -> ExclusionResponse:

@@ -88,7 +88,7 @@ def test_the_kept_lists_give_what_the_whole_lists_give_whatever_happens(tmp_path
                 assert found == find_unmeasured(whole, measuring)
                 assert {*lists.sample_measuring(answer.problems).values()} == {*measuring.values()}
                 assert http.get("/measuring").json() == measuring
-                down = [one.target for one in views.list_targets(clock()) if one.condition == "down"]
+                down = [one.target for one in views.list_targets(clock()) if one.status == "down"]
                 assert [one.target for one in views.list_down(clock())] == down
                 reasons |= {one.reason for one in found}
                 left_out += bool(

@@ -10,7 +10,7 @@ from sqlalchemy import insert
 
 from garant import events
 from garant.choices import LANGUAGES
-from garant.client.status.targets import Condition
+from garant.client.status.targets import UptimeStatus
 from garant.client.support.staff_alerts import (
     AlertedTicket,
     IbanChanged,
@@ -80,7 +80,9 @@ def test_a_webhook_of_an_earlier_release_gets_announcements_and_no_alerts(engine
         connection.execute(
             insert(webhooks).values(hook="old", url=URL, secret="", created_at=0, request_digest="")
         )
-        queue_calls(connection, page.site(), [Announcement("x", NOW, (), page.change(Condition.DOWN))], NOW)
+        queue_calls(
+            connection, page.site(), [Announcement("x", NOW, (), page.change(UptimeStatus.DOWN))], NOW
+        )
     here = AlertingStatus(engine)
     here.down()
     assert here.alerts()
@@ -91,7 +93,7 @@ def test_announcements_and_tests_come_as_chat_messages_and_not_to_webhooks_for_a
     chat, staff = add(engine, format="slack"), add(engine, alerts=ALERT_KINDS, announcements=False)
     correction = Correction(NOW, "api", NOW - 1_000, NOW)
     posted = PostedUpdate(page.incident(page.update()), page.update())
-    subjects = [page.change(Condition.DOWN), posted, page.maintenance(), correction]
+    subjects = [page.change(UptimeStatus.DOWN), posted, page.maintenance(), correction]
     with write_transaction(engine) as connection:
         found = [Announcement(f"x/{number}", NOW, ("api",), one) for number, one in enumerate(subjects)]
         queue_calls(connection, page.site(), found, NOW)

@@ -10,18 +10,18 @@ import pytest
 from sqlalchemy import Engine, select
 
 from garant.client.status.maintenance import Phase
-from garant.client.status.targets import Condition
+from garant.client.status.targets import UptimeStatus
 from garant.time import HOUR, Instant, parse_instant
 from services.status.page.content.model import (
     Component,
     ComponentOutage,
-    ConditionChange,
     Group,
     Incident,
     MaintenanceWindow,
     PostedComponent,
     Scope,
     Site,
+    StatusChange,
     Update,
 )
 from services.status.page.subscribers.subscriptions import Limits, confirm_subscription, request_subscription
@@ -51,20 +51,20 @@ def clock(at: int = NOW) -> SetClock:
 
 def component(id: str = "api", name: str = "", **fields: Any) -> Component:
     """A component that is up, with nothing in its past but what is given."""
-    usual = {"condition": Condition.UP, "since": 0, "as_of": NOW, "days": (), "months": (), "outages": ()}
+    usual = {"condition": UptimeStatus.UP, "since": 0, "as_of": NOW, "days": (), "months": (), "outages": ()}
     return Component(id=id, name=same(name or id.upper()), description=same(""), **{**usual, **fields})
 
 
 def change(
-    condition: Condition,
+    status: UptimeStatus,
     at: int = NOW,
     of: str = "api",
     *,
-    before: Condition = Condition.UP,
+    before: UptimeStatus = UptimeStatus.UP,
     corrected: bool = False,
-) -> ConditionChange:
-    id = f"{of}{at}{condition.value}"
-    return ConditionChange(id, of, at, condition, before, confirmed_at=at + 1, corrected=corrected)
+) -> StatusChange:
+    id = f"{of}{at}{status.value}"
+    return StatusChange(id, of, at, status, before, confirmed_at=at + 1, corrected=corrected)
 
 
 def outage(starts_at: int, ends_at: int | None, of: str = "api") -> ComponentOutage:
@@ -90,7 +90,7 @@ def maintenance(
 
 def site(
     *components: Component,
-    changes: Sequence[ConditionChange] = (),
+    changes: Sequence[StatusChange] = (),
     incidents: tuple[Incident, ...] = (),
     maintenance: tuple[MaintenanceWindow, ...] = (),
     url: str = "https://status.acme.example",

@@ -7,7 +7,7 @@ import contextlib
 from collections.abc import AsyncIterator, Callable
 from pathlib import Path
 
-from garant.client.status.targets import Condition
+from garant.client.status.targets import UptimeStatus
 from garant.events import Event, State, TargetStateChanged
 from garant.time import Instant
 from services.status.page.history.consumer import EventConsumer
@@ -19,7 +19,7 @@ from tests.services.sla.kit.story import instant
 from tests.services.status.kit.projected_page import SILENT_AFTER, changes_of, page_config
 
 NOW = instant("2026-11-20 12:00")
-UP, DOWN = Condition.UP, Condition.DOWN
+UP, DOWN = UptimeStatus.UP, UptimeStatus.DOWN
 
 
 class Page:
@@ -32,9 +32,9 @@ class Page:
         self.consumer = EventConsumer(kafka, self.projection, snapshot, 0.2, lambda: NOW)
         self.running = asyncio.create_task(self.consumer.run(on_change))
 
-    def conditions(self) -> list[Condition]:
+    def statuses(self) -> list[UptimeStatus]:
         """What the component changed to, the oldest first."""
-        return [condition for _, _, condition in changes_of(self.projection.site(NOW))]
+        return [status for _, _, status in changes_of(self.projection.site(NOW))]
 
 
 @contextlib.asynccontextmanager

@@ -9,7 +9,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from garant.choices import LANGUAGES
-from garant.client.status.targets import Condition
+from garant.client.status.targets import UptimeStatus
 from garant.events import TermsPublished
 from garant.events.codec import encode
 from garant.time import MINUTE
@@ -61,12 +61,12 @@ class ProjectedPage:
     def component(self, now: When, name: str = "shop") -> Component:
         return self.at(now).components[name]
 
-    def conditions(self, now: When, name: str = "shop") -> list[Condition]:
-        """The conditions that the component changed to, the oldest first."""
-        return [condition for _, _, condition in changes_of(self.at(now), name)]
+    def statuses(self, now: When, name: str = "shop") -> list[UptimeStatus]:
+        """The statuses that the component changed to, the oldest first."""
+        return [status for _, _, status in changes_of(self.at(now), name)]
 
 
-def changes_of(site: Site, name: str = "shop") -> list[tuple[int, Condition, Condition]]:
+def changes_of(site: Site, name: str = "shop") -> list[tuple[int, UptimeStatus, UptimeStatus]]:
     """The component's changes, the oldest first: when, from what, to what."""
     found = [one for month in site.changes.values() for one in month if one.component == name]
-    return [(one.at, one.before, one.condition) for one in reversed(found)]
+    return [(one.at, one.before, one.status) for one in reversed(found)]

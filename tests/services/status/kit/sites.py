@@ -10,12 +10,11 @@ import msgspec
 
 from garant.choices import LANGUAGES
 from garant.client.status.maintenance import Phase
-from garant.client.status.targets import Condition
+from garant.client.status.targets import UptimeStatus
 from garant.terms import BUILT_IN, BUILT_IN_SUPPORT, Plan
 from services.status.page.content.model import (
     Component,
     ComponentOutage,
-    ConditionChange,
     Day,
     FailureCause,
     Figure,
@@ -26,6 +25,7 @@ from services.status.page.content.model import (
     PostMortem,
     PublicKey,
     Site,
+    StatusChange,
     Texts,
     Update,
     mark_incidents,
@@ -41,7 +41,7 @@ NOW = 1_795_887_010_000
 TODAY = date(2026, 11, 28)
 MINUTE, HOUR, DAY = 60_000, 3_600_000, 86_400_000
 
-UP, DOWN, UNMEASURED = Condition.UP, Condition.DOWN, Condition.UNMEASURED
+UP, DOWN, UNMEASURED = UptimeStatus.UP, UptimeStatus.DOWN, UptimeStatus.UNMEASURED
 WHOLE_DAY_UP = Figure(window_ms=DAY)
 
 
@@ -111,7 +111,7 @@ def months(
 def component(
     name: str,
     label: Texts,
-    condition: Condition = Condition.UP,
+    status: UptimeStatus = UptimeStatus.UP,
     *,
     description: Texts | None = None,
     since: int | None = NOW - 40 * DAY,
@@ -127,7 +127,7 @@ def component(
         id=name,
         name=label,
         description=description or same(""),
-        condition=condition,
+        status=status,
         since=since,
         as_of=None if since is None else NOW - 20_000,
         days=days(special, watched),
@@ -147,12 +147,12 @@ def site(
     url: str = "https://status.fjord.example",
     incidents: tuple[Incident, ...] = (),
     maintenance: tuple[MaintenanceWindow, ...] = (),
-    changes: tuple[ConditionChange, ...] = (),
+    changes: tuple[StatusChange, ...] = (),
     silent: bool = False,
     written_at: int = NOW,
     last_report_at: int | None = NOW - 20_000,
 ) -> Site:
-    by_month: dict[date, tuple[ConditionChange, ...]] = {}
+    by_month: dict[date, tuple[StatusChange, ...]] = {}
     for change in sorted(changes, key=lambda one: -one.at):
         month = datetime.fromtimestamp(change.at / 1_000, tz=UTC).date().replace(day=1)
         by_month[month] = (*by_month.get(month, ()), change)
@@ -199,16 +199,14 @@ def turned(
     id: str,
     component: str,
     at: int,
-    condition: Condition,
-    before: Condition = Condition.UP,
+    status: UptimeStatus,
+    before: UptimeStatus = UptimeStatus.UP,
     *causes: FailureCause,
     confirmed_after: int = MINUTE,
     corrected: bool = False,
-) -> ConditionChange:
+) -> StatusChange:
     """A change that was certain a minute later."""
-    return ConditionChange(
-        id, component, at, condition, before, at + confirmed_after, causes, corrected=corrected
-    )
+    return StatusChange(id, component, at, status, before, at + confirmed_after, causes, corrected=corrected)
 
 
 _FAILED, _REPAIRED = NOW - 19 * DAY, NOW - 19 * DAY + 47 * MINUTE
@@ -261,7 +259,7 @@ def one_down() -> Site:
     outage = ComponentOutage("k2", "api", since, None, 24 * MINUTE, causes)
     every[1] = msgspec.structs.replace(
         every[1],
-        condition=Condition.DOWN,
+        status=UptimeStatus.DOWN,
         since=since,
         outages=(outage,),
         days=days(
@@ -333,7 +331,7 @@ def unmeasured() -> Site:
     every = usual()
     every[2] = msgspec.structs.replace(
         every[2],
-        condition=Condition.UNMEASURED,
+        status=UptimeStatus.UNMEASURED,
         since=NOW - 3 * HOUR,
         days=days(
             {
@@ -352,7 +350,7 @@ def unmeasured() -> Site:
 def silent() -> Site:
     """No report for hours."""
     every = [
-        msgspec.structs.replace(one, condition=Condition.SILENT, since=NOW - 5 * HOUR, as_of=NOW - 5 * HOUR)
+        msgspec.structs.replace(one, status=UptimeStatus.SILENT, since=NOW - 5 * HOUR, as_of=NOW - 5 * HOUR)
         for one in usual()
     ]
     return site(every, changes=OLD_CHANGES, silent=True, last_report_at=NOW - 5 * HOUR)
@@ -465,8 +463,8 @@ def many(n: int = 50, groups: int = 5, seed: int = 1, rough: float = 0.05) -> Si
                     down_ms=chance.randrange(1, 5 * HOUR),
                     unmeasured_ms=chance.choice((0, chance.randrange(1, 6 * HOUR))),
                 )
-        condition = DOWN if index % (n // 3) == 3 else UNMEASURED if index % (n // 2) == 9 else UP
-        every.append(component(f"c{index}", same(f"Service {index:03d}"), condition, special=special))
+        status = DOWN if index % (n // 3) == 3 else UNMEASURED if index % (n // 2) == 9 else UP
+        every.append(component(f"c{index}", same(f"Service {index:03d}"), status, special=special))
         changes.append(turned(f"q{index}", f"c{index}", NOW - index * 37 * MINUTE, UP, DOWN))
     made = tuple(
         Group(

@@ -8,7 +8,7 @@ import httpx2 as httpx
 from msgspec.structs import replace
 from sqlalchemy import Engine
 
-from garant.client.status.targets import Condition
+from garant.client.status.targets import UptimeStatus
 from garant.time import HOUR, SECOND
 from services.status.page.content.config import ComponentConfig
 from services.status.page.content.model import Site
@@ -33,7 +33,7 @@ from tests.services.status.kit.basics import (
     subscribe,
 )
 
-DOWN, UP = Condition.DOWN, Condition.UP
+DOWN, UP = UptimeStatus.DOWN, UptimeStatus.UP
 
 
 class Page:
@@ -50,8 +50,8 @@ class Page:
             for options in (WebhookOptions(), WebhookOptions(format="slack")):
                 add_webhook(connection, "https://a.example/", None, None, clock(NOW - HOUR), options)
 
-    def turn(self, condition: Condition, *ids: str, delivers: bool = True) -> None:
-        self.changes += [change(condition, self.clock.now, id) for id in ids]
+    def turn(self, status: UptimeStatus, *ids: str, delivers: bool = True) -> None:
+        self.changes += [change(status, self.clock.now, id) for id in ids]
         self.wait(10 * SECOND, delivers=delivers)
 
     def wait(self, ms: int, *, delivers: bool = True) -> None:
@@ -70,10 +70,10 @@ class Page:
                 connection.execute(webhook_calls.delete())
 
     def flap(self, id: str, times: int) -> None:
-        for condition in (DOWN, UP) * times:
-            self.turn(condition, id)
+        for status in (DOWN, UP) * times:
+            self.turn(status, id)
 
-    def conditions(self) -> list[str]:
+    def statuses(self) -> list[str]:
         return [one["condition"] for one in self.emails]
 
 

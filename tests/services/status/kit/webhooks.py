@@ -6,7 +6,7 @@ from typing import Any
 
 from sqlalchemy import Engine, select
 
-from garant.client.status.targets import Condition
+from garant.client.status.targets import UptimeStatus
 from garant.time import Instant
 from services.status.page.subscribers.announcements import Announcement
 from services.status.page.subscribers.webhooks.addresses import AddressRules
@@ -45,7 +45,7 @@ def queue(engine: Engine, *urls: str, number: int = 1) -> str:
         for url in urls:
             hook, _, _ = add_webhook(connection, url, None, None, clock(NOW - 1))
         announced = [
-            Announcement(f"change/{n}", NOW + n, ("api",), change(Condition.DOWN, NOW + n))
+            Announcement(f"change/{n}", NOW + n, ("api",), change(UptimeStatus.DOWN, NOW + n))
             for n in range(number)
         ]
         queue_calls(connection, PAGE, announced, NOW)

@@ -21,7 +21,7 @@ import msgspec
 
 from garant.choices import Language
 from garant.client.status.webhooks import WebhookFormat
-from services.status.page.content.model import ConditionChange, Correction, Site
+from services.status.page.content.model import Correction, Site, StatusChange
 from services.status.page.rendering.feeds import feed_entry
 from services.status.page.rendering.locale import LOCALES
 from services.status.page.rendering.plain_text import clip, displayable, one_line
@@ -78,10 +78,10 @@ def announcement_chat_body(
     else:
         entry = feed_entry(subject, site, locale)
         title, lines, path = entry.title, entry.text.split("\n"), entry.link
-    if others and isinstance(subject, ConditionChange):
+    if others and isinstance(subject, StatusChange):
         ids = [one.components[0] for one in (announcement, *others)]
         lines = [locale.label(site.components[id].name, id) for id in ids]
-        title, path = _write_title(lines, locale.text(f"state_{subject.condition}"), locale), ""
+        title, path = _write_title(lines, locale.text(f"state_{subject.status}"), locale), ""
     link = (locale.text("status"), f"{site.url}/{language}/{path}") if site.url else None
     return chat_body(title, lines, link, format)
 

@@ -21,12 +21,12 @@ from garant.client.support.staff_alerts import StaffAlert
 from garant.errors import NotFound
 from garant.time import DAY, Instant, format_instant
 from services.status.page.content.model import (
-    ConditionChange,
     Correction,
     MaintenanceWindow,
     PostedUpdate,
     Scope,
     Site,
+    StatusChange,
 )
 from services.status.page.subscribers.announcements import (
     Announcement,
@@ -229,7 +229,7 @@ def reschedule_calls(connection: Connection, hook: str, at: int) -> None:
 
 
 def is_waiting_for(hook: str) -> ColumnElement[bool]:
-    """The SQL condition for the calls in a webhook's queue."""
+    """The SQL criterion for the calls in a webhook's queue."""
     return (webhook_calls.c.hook == hook) & (webhook_calls.c.state == "waiting")
 
 
@@ -284,11 +284,11 @@ def _append_calls(
 def _announcement_body(site: Site, one: Announcement, now: Instant) -> str:
     subject = one.subject
     match subject:
-        case ConditionChange():
+        case StatusChange():
             kind, outage = "component.changed", ended_outage(site, subject)
             data = {
                 **_component(site, subject.component),
-                "condition": subject.condition,
+                "condition": subject.status,
                 "before": subject.before,
                 "at": format_instant(subject.at),
                 "confirmed_at": format_instant(subject.confirmed_at),

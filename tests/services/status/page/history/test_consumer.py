@@ -28,16 +28,16 @@ async def test_the_next_start_goes_on_from_the_snapshot(topics: KafkaSettings, t
     await publish(topics, changed("up", NOW - DAY), changed("up", NOW - HOUR))
     async with reading(topics, snapshot) as page:
         await until(lambda: page.consumer.caught_up)
-        assert page.conditions() == [UP]
+        assert page.statuses() == [UP]
     await publish(topics, changed("down", NOW - MINUTE))
     async with reading(topics, snapshot, lambda: changes.append(1)) as page:
         assert sum(page.projection.positions.values()) == 2
         await until(lambda: page.consumer.caught_up)
-        assert page.conditions() == [UP, DOWN]
+        assert page.statuses() == [UP, DOWN]
         before = len(changes)
         await publish(topics, changed("up", NOW))
         await until(lambda: len(changes) > before)
-        assert page.conditions() == [UP, DOWN, UP]
+        assert page.statuses() == [UP, DOWN, UP]
 
 
 async def test_unusable_records_are_skipped(topics: KafkaSettings, tmp_path: Path) -> None:
@@ -49,7 +49,7 @@ async def test_unusable_records_are_skipped(topics: KafkaSettings, tmp_path: Pat
     producer.close()
     async with reading(topics, tmp_path / "status.snapshot") as page:
         await until(lambda: page.consumer.caught_up)
-        assert page.conditions() == [DOWN]
+        assert page.statuses() == [DOWN]
 
 
 async def test_topics_made_anew_are_read_from_their_beginning(
@@ -68,7 +68,7 @@ async def test_topics_made_anew_are_read_from_their_beginning(
         await until(lambda: any("does not exist yet" in problem for problem in page.consumer.problems()))
         await until(create_topics)
         await publish(kafka_settings, changed("up", NOW - DAY), changed("down", NOW - HOUR))
-        await until(lambda: page.conditions() == [UP, DOWN])
+        await until(lambda: page.statuses() == [UP, DOWN])
         assert page.consumer.problems() == []
     admin = KafkaAdminClient(**blocking_arguments(kafka_settings))
     names = [name for name in admin.list_topics() if name.startswith(kafka_settings.prefix)]
@@ -78,7 +78,7 @@ async def test_topics_made_anew_are_read_from_their_beginning(
     await publish(kafka_settings, changed("down", NOW - HOUR))
     async with reading(kafka_settings, snapshot) as page:
         await until(lambda: page.consumer.caught_up)
-        assert page.conditions() == [DOWN]
+        assert page.statuses() == [DOWN]
     admin.delete_topics(names)
     admin.close()
 
@@ -94,10 +94,10 @@ async def test_it_waits_for_a_broker_that_is_away_at_the_start_or_later(
         broker = await asyncio.to_thread(start_kafka, data, port)
         await asyncio.to_thread(ensure_topics, kafka)
         await publish(kafka, changed("up", NOW - HOUR))
-        await until(lambda: page.conditions() == [UP])
+        await until(lambda: page.statuses() == [UP])
         await asyncio.to_thread(broker.stop)
         await until(lambda: any("does not answer" in why for why in page.consumer.problems()))
-        assert page.conditions() == [UP]
+        assert page.statuses() == [UP]
         await asyncio.to_thread(start_kafka, data, port)
         await publish(kafka, changed("down", NOW - MINUTE))
-        await until(lambda: page.conditions() == [UP, DOWN] and not page.consumer.problems())
+        await until(lambda: page.statuses() == [UP, DOWN] and not page.consumer.problems())

@@ -1,4 +1,4 @@
-"""What the status page makes of events: conditions, changes, outages, maintenance, and missing reports."""
+"""What the status page makes of events: statuses, changes, outages, maintenance, and missing reports."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from garant.client.status.maintenance import Phase
-from garant.client.status.targets import Condition
+from garant.client.status.targets import UptimeStatus
 from garant.events import DowntimeCorrected, Evidence, TargetsObserved, TargetStateChanged
 from garant.events.codec import encode
 from garant.events.origin import Origin
@@ -34,7 +34,12 @@ from tests.services.sla.kit.story import (
 )
 from tests.services.status.kit.projected_page import ProjectedPage, changes_of
 
-UP, DOWN, UNMEASURED, SILENT = Condition.UP, Condition.DOWN, Condition.UNMEASURED, Condition.SILENT
+UP, DOWN, UNMEASURED, SILENT = (
+    UptimeStatus.UP,
+    UptimeStatus.DOWN,
+    UptimeStatus.UNMEASURED,
+    UptimeStatus.SILENT,
+)
 EXCLUDING = published(terms_with(excluded=True), "t", "2026-01-01")
 """Terms by which announced maintenance does not count."""
 
@@ -60,7 +65,7 @@ def test_a_component_without_any_report_is_silent() -> None:
     site = shop().at("2026-11-20 12:00")
     component = site.components["shop"]
     assert (site.silent, site.last_report_at) == (True, None)
-    assert (component.condition, component.since, component.as_of) == (SILENT, None, None)
+    assert (component.status, component.since, component.as_of) == (SILENT, None, None)
     assert (component.days, component.months, component.outages) == ((), (), ())
 
 
@@ -77,7 +82,7 @@ def test_each_change_has_its_cause_and_when_it_was_confirmed() -> None:
         (instant("2026-11-20 10:00"), UP, DOWN),
         (instant("2026-11-20 10:30"), DOWN, UP),
     ]
-    (change,) = [one for month in site.changes.values() for one in month if one.condition is DOWN]
+    (change,) = [one for month in site.changes.values() for one in month if one.status is DOWN]
     assert (change.confirmed_at, change.corrected) == (instant("2026-11-20 10:02"), False)
     assert change.causes == (FailureCause.REFUSED, FailureCause.TIMEOUT)
 
@@ -87,7 +92,7 @@ def test_an_outage_is_shown_at_once_and_keeps_its_id_until_it_is_over() -> None:
     page.at("2026-11-20 10:29")
     page.record(down("2026-11-20 10:30", "refused"))
     component = page.component("2026-11-20 10:31")
-    assert (component.condition, component.since) == (DOWN, instant("2026-11-20 10:30"))
+    assert (component.status, component.since) == (DOWN, instant("2026-11-20 10:30"))
     (outage,) = component.outages
     assert (outage.starts_at, outage.ends_at, outage.down_ms) == (instant("2026-11-20 10:30"), None, MINUTE)
     assert outage.causes == (FailureCause.REFUSED,)
@@ -107,16 +112,16 @@ def test_a_short_unmeasured_time_between_downtimes_is_part_of_one_outage() -> No
         down("2026-11-20 12:00", "dns: no such name"),
         observed("2026-11-20 13:00"),
     )
-    assert page.conditions("2026-11-20 13:00") == [UP, DOWN]
+    assert page.statuses("2026-11-20 13:00") == [UP, DOWN]
     (outage,) = page.component("2026-11-20 13:00").outages
     assert (outage.down_ms, outage.causes) == (3 * HOUR, (FailureCause.TIMEOUT, FailureCause.NAME))
 
 
 def test_a_restart_adds_no_change_but_is_in_the_figures() -> None:
     page = shop(state("2026-11-20 00:00", "up"), state("2026-11-20 10:00", "unmeasured"))
-    assert page.conditions("2026-11-20 10:01") == [UP]
+    assert page.statuses("2026-11-20 10:01") == [UP]
     component = page.record(state("2026-11-20 10:02", "up")).component("2026-11-20 10:05")
-    assert page.conditions("2026-11-20 10:05") == [UP]
+    assert page.statuses("2026-11-20 10:05") == [UP]
     assert (component.since, component.days[-1].figure.unmeasured_ms) == (
         instant("2026-11-20 00:00"),
         2 * MINUTE,
@@ -124,15 +129,15 @@ def test_a_restart_adds_no_change_but_is_in_the_figures() -> None:
     page.record(state("2026-11-20 10:10", "unmeasured"), down("2026-11-20 10:11", "refused"))
     assert changes_of(page.at("2026-11-20 10:12"))[1:] == [(instant("2026-11-20 10:11"), UP, DOWN)]
     page.record(state("2026-11-20 10:15", "up"), state("2026-11-20 10:20", "unmeasured"))
-    assert page.conditions("2026-11-20 10:23") == [UP, DOWN, UP, UNMEASURED]
+    assert page.statuses("2026-11-20 10:23") == [UP, DOWN, UP, UNMEASURED]
     page.record(state("2026-11-20 10:23", "up"))
-    assert page.conditions("2026-11-20 10:24") == [UP, DOWN, UP, UNMEASURED, UP]
+    assert page.statuses("2026-11-20 10:24") == [UP, DOWN, UP, UNMEASURED, UP]
 
 
 def test_unmeasured_time_is_neither_up_nor_down() -> None:
     page = shop(state("2026-11-20 00:00", "up"), state("2026-11-20 10:00", "unmeasured"))
     component = page.record(observed("2026-11-20 11:00")).component("2026-11-20 11:00")
-    assert (component.condition, component.since) == (UNMEASURED, instant("2026-11-20 10:00"))
+    assert (component.status, component.since) == (UNMEASURED, instant("2026-11-20 10:00"))
     assert (component.days[-1].figure.unmeasured_ms, component.outages) == (HOUR, ())
 
 
@@ -144,7 +149,7 @@ def test_a_component_is_down_while_any_of_its_targets_is() -> None:
     )
     (outage,) = page.component("2026-11-20 11:00").outages
     assert (outage.down_ms, outage.causes) == (30 * MINUTE, (FailureCause.REFUSED, FailureCause.TIMEOUT))
-    assert page.conditions("2026-11-20 11:00") == [UP, DOWN, UP]
+    assert page.statuses("2026-11-20 11:00") == [UP, DOWN, UP]
 
 
 def test_an_observation_of_many_targets_means_one_of_each() -> None:
@@ -174,36 +179,36 @@ def test_pages_are_not_written_for_an_hour_in_which_nothing_happened(tmp_path: P
 
 def test_a_report_after_a_long_silence_is_shown_at_once() -> None:
     page = shop(state("2026-11-20 00:00", "up"))
-    assert page.component("2026-11-20 02:00").condition is SILENT
+    assert page.component("2026-11-20 02:00").status is SILENT
     observation = encode(TargetsObserved(("app",), instant("2026-11-20 02:00")))
     assert page.projection.apply(UPTIME_CHANGES, 0, 1, observation)
-    assert page.component("2026-11-20 02:00").condition is UP
+    assert page.component("2026-11-20 02:00").status is UP
 
 
 def test_a_target_keeps_its_state_until_its_hourly_report_is_overdue() -> None:
     page = shop_of_two(observed("2026-11-20 11:00"), observed("2026-11-20 10:00", "db"))
     component = page.component("2026-11-20 11:10")
-    assert page.conditions("2026-11-20 11:10") == [UP]
-    assert (component.condition, component.as_of) == (UP, instant("2026-11-20 11:00"))
+    assert page.statuses("2026-11-20 11:10") == [UP]
+    assert (component.status, component.as_of) == (UP, instant("2026-11-20 11:00"))
     assert component.days[-1].figure.window_ms == 11 * HOUR + 10 * MINUTE
     page.record(observed("2026-11-20 12:00"))
     component = page.component("2026-11-20 12:00")
-    assert (component.condition, component.since) == (UNMEASURED, instant("2026-11-20 10:00"))
-    assert page.conditions("2026-11-20 12:00") == [UP, UNMEASURED]
+    assert (component.status, component.since) == (UNMEASURED, instant("2026-11-20 10:00"))
+    assert page.statuses("2026-11-20 12:00") == [UP, UNMEASURED]
     assert component.days[-1].figure.unmeasured_ms == 2 * HOUR
 
 
 def test_after_ninety_minutes_without_a_report_the_page_is_silent() -> None:
     page = shop(state("2026-11-20 00:00", "up"), observed("2026-11-20 10:00"))
     site = page.at("2026-11-20 11:30")
-    assert (site.silent, site.components["shop"].condition) == (False, UP)
+    assert (site.silent, site.components["shop"].status) == (False, UP)
     site = page.at("2026-11-20 11:31")
     component = site.components["shop"]
     assert (site.silent, site.last_report_at) == (True, instant("2026-11-20 10:00"))
-    assert (component.condition, component.since) == (SILENT, instant("2026-11-20 10:00"))
+    assert (component.status, component.since) == (SILENT, instant("2026-11-20 10:00"))
     site = page.record(observed("2026-11-20 12:00")).at("2026-11-20 12:00")
     component = site.components["shop"]
-    assert (site.silent, component.condition, component.since) == (False, UP, instant("2026-11-20 00:00"))
+    assert (site.silent, component.status, component.since) == (False, UP, instant("2026-11-20 00:00"))
 
 
 def test_a_correction_changes_the_history_and_is_marked() -> None:
@@ -219,7 +224,7 @@ def test_a_correction_changes_the_history_and_is_marked() -> None:
     (outage,) = site.components["shop"].outages
     assert (outage.down_ms, outage.corrected, outage.id) == (HOUR, True, before.id)
     changes = [one for month in site.changes.values() for one in month]
-    assert [(one.at, one.condition, one.corrected) for one in changes] == [
+    assert [(one.at, one.status, one.corrected) for one in changes] == [
         (instant("2026-11-21 11:00"), UP, True),
         (instant("2026-11-21 10:00"), DOWN, False),
         (instant("2026-11-20 00:00"), UP, False),
@@ -227,7 +232,7 @@ def test_a_correction_changes_the_history_and_is_marked() -> None:
     assert changes[0].confirmed_at == instant("2026-11-23 09:00")
     page.record(corrected("2026-11-21 10:00", "2026-11-21 12:00", "up"))
     assert page.component("2026-11-22 00:12").outages == ()
-    assert page.conditions("2026-11-22 00:12") == [UP]
+    assert page.statuses("2026-11-22 00:12") == [UP]
 
 
 def test_maintenance_is_announced_running_and_done() -> None:
@@ -300,7 +305,7 @@ def test_downtime_in_excluded_maintenance_is_shown_and_counts_for_no_outage() ->
     page.record(EXCLUDING, at="2026-11-20 00:10")
     page.record(observed("2026-11-21 10:00"), down("2026-11-21 10:30", "refused"))
     component = page.component("2026-11-21 10:31")
-    assert (component.condition, component.since) == (DOWN, instant("2026-11-21 10:30"))
+    assert (component.status, component.since) == (DOWN, instant("2026-11-21 10:30"))
     assert (component.maintenance_now, component.outages) == (True, ())
 
 
@@ -330,7 +335,7 @@ def test_a_record_published_twice_is_applied_once() -> None:
     assert apply(2, state("2026-11-20 02:00", "up"), 1)
     assert not apply(3, state("2026-11-20 01:00", "up"), 0)
     assert not apply(4, state("2026-11-20 03:00", "down"), 1)
-    assert page.component("2026-11-20 02:30").condition is UP
+    assert page.component("2026-11-20 02:30").status is UP
     assert page.projection.positions == {"uptime.changes/0": 5}
     terms_origin = [("origin", str(Origin("probe.results", 0, 1_000)).encode())]
     page.projection.apply(TERMS_EVENTS, 0, 0, encode(EXCLUDING), terms_origin, 0)
@@ -357,7 +362,7 @@ def test_an_unusable_record_is_skipped(data: bytes, headers: Any) -> None:
         page.projection.apply(UPTIME_CHANGES, 0, 1, data, headers, 0)
     assert page.at("2026-11-20 00:10") == before
     assert page.projection.positions == {"uptime.changes/0": 2}
-    assert page.record(state("2026-11-20 00:05", "down")).component("2026-11-20 00:10").condition is DOWN
+    assert page.record(state("2026-11-20 00:05", "down")).component("2026-11-20 00:10").status is DOWN
 
 
 def test_events_of_any_date_break_nothing() -> None:
@@ -365,7 +370,7 @@ def test_events_of_any_date_break_nothing() -> None:
     page.record(corrected("1970-01-02 00:00", "2099-12-30 00:00", "up"))
     page.record(announced("1970-01-02 00:00", "2099-12-30 00:00"))
     component = page.record(observed("2026-11-20 10:00")).component("2026-11-20 10:10")
-    assert component.condition in (UP, DOWN)
+    assert component.status in (UP, DOWN)
     assert len(component.days) == 90
 
 

@@ -53,7 +53,7 @@ def test_a_target_that_becomes_public_has_its_history(tmp_path: Path) -> None:
     before = page().record(state("2026-11-20 00:00", "down", "db"), observed("2026-11-20 10:00", "db"))
     write_atomically(tmp_path / "status.snapshot", encode_snapshot(before.projection.state))
     after = reopened(tmp_path / "status.snapshot", ("app", "db"))
-    assert after.component(NOW).condition == "down"
+    assert after.component(NOW).status == "down"
 
 
 @pytest.mark.parametrize(

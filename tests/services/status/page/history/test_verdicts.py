@@ -92,10 +92,10 @@ def test_an_event_that_was_taken_for_a_repeat_is_shown_once_a_repair_has_added_i
     down = encode(state("2026-12-20 11:30", "down"))
     for offset, data in enumerate((encode(state("2026-12-20 11:00", "up")), down)):
         projection.apply(UPTIME_CHANGES, 0, offset, data, headers)
-    assert projection.site(NOW).components["shop"].condition == "up"
+    assert projection.site(NOW).components["shop"].status == "up"
     projection.note_entry(0, 1, encode_entry(NOW, down, Source(UPTIME_CHANGES.name, 0, 1, 1)))
     assert projection.follow_journal_order()
-    assert projection.site(NOW).components["shop"].condition == "down"
+    assert projection.site(NOW).components["shop"].status == "down"
 
 
 def read_in_every_order(*journaled):

@@ -16,8 +16,8 @@ GREEN = "#1a7346"
 
 def site_with(*impacts, shop="up", resolved_at=None):
     page = ProjectedPage({"shop": ("app",), "blog": ("cms",)}, NOW)
-    for target, condition in ("app", shop), ("cms", "up"):
-        page.record(state("2026-11-01 00:00", condition, target), observed(NOW, target))
+    for target, status in ("app", shop), ("cms", "up"):
+        page.record(state("2026-11-01 00:00", status, target), observed(NOW, target))
     incidents = tuple(
         replace(OUTAGE, id=impact, impact=impact, components=("shop",), resolved_at=resolved_at)
         for impact in impacts

@@ -14,9 +14,9 @@ from msgspec.structs import replace
 from sqlalchemy import insert
 
 from garant.client.status.maintenance import Phase
-from garant.client.status.targets import Condition
+from garant.client.status.targets import UptimeStatus
 from services.status.page import text_watcher
-from services.status.page.content.model import ConditionChange, Site
+from services.status.page.content.model import Site, StatusChange
 from services.status.settings import DATABASE
 from services.status.tables import announced
 from shared.database import migrate, open_engine
@@ -90,7 +90,9 @@ def test_ids_do_not_depend_on_address_vendor_or_language() -> None:
 
 def test_a_feed_has_the_newest_hundred_entries() -> None:
     changes = tuple(
-        ConditionChange(f"e{n}", "web", NOW - n * HOUR, Condition.UP, Condition.DOWN, NOW - n * HOUR + MINUTE)
+        StatusChange(
+            f"e{n}", "web", NOW - n * HOUR, UptimeStatus.UP, UptimeStatus.DOWN, NOW - n * HOUR + MINUTE
+        )
         for n in range(250)
     )
     times = [one["date_published"] for one in json_feed(sites.site(sites.usual(), changes=changes))["items"]]

@@ -12,7 +12,7 @@ import msgspec
 import pytest
 
 from garant.choices import LANGUAGES
-from garant.client.status.targets import Condition
+from garant.client.status.targets import UptimeStatus
 from garant.time import parse_instant
 from services.status.page.content.model import Component, Site
 from services.status.page.rendering.page_folder import FILES_AT_LEAST, PageFolder
@@ -31,7 +31,7 @@ def with_component(site: Site, component: Component, written_at: int = NOW) -> S
 
 
 def gone_down(site: Site, name: str) -> Component:
-    return msgspec.structs.replace(site.components[name], condition=Condition.DOWN, since=NOW - SECOND)
+    return msgspec.structs.replace(site.components[name], status=UptimeStatus.DOWN, since=NOW - SECOND)
 
 
 def test_nothing_is_written_where_nothing_has_changed(tmp_path: Path) -> None:
@@ -138,7 +138,7 @@ def test_while_many_components_change_their_pages_come_first_in_the_order_of_the
     in_order = [*failing, *in_other_languages, *["c0"] * len(LANGUAGES)]
     assert [name for paths in writes for name in components_in(paths)] == in_order
 
-    assert components_in(write_at(60)) == ["c1"] * len(LANGUAGES)  # it has had no new condition
+    assert components_in(write_at(60)) == ["c1"] * len(LANGUAGES)  # it has had no new status
     calm = write_at(71, "c1")
     assert calm.index("it/components/c1/index.html") < calm.index("badge/c1.svg")
 

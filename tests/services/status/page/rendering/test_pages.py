@@ -11,8 +11,8 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from garant.client.status.targets import Condition
-from services.status.page.content.model import ConditionChange, Figure
+from garant.client.status.targets import UptimeStatus
+from services.status.page.content.model import Figure, StatusChange
 from services.status.page.rendering.plain_text import clean, displayable, one_line
 from services.status.page.rendering.renderer import PageRenderer, asset, asset_name
 from tests.services.status.kit import sites
@@ -211,7 +211,7 @@ def test_the_front_page_is_sent_in_less_than_30_kilobytes(components: int, group
 
 def test_a_month_with_very_many_changes_has_a_page_for_each_day() -> None:
     changes = tuple(
-        ConditionChange(f"e{n}", "web", NOW - n * 20 * MINUTE, Condition.UP, Condition.DOWN, NOW)
+        StatusChange(f"e{n}", "web", NOW - n * 20 * MINUTE, UptimeStatus.UP, UptimeStatus.DOWN, NOW)
         for n in range(1_200)
     )
     site = sites.site(sites.usual(), changes=changes)

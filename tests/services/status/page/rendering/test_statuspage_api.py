@@ -9,7 +9,7 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
-from garant.client.status.targets import Condition
+from garant.client.status.targets import UptimeStatus
 from services.status.page.content.model import Site
 from services.status.page.rendering.locale import LOCALES
 from services.status.page.rendering.statuspage_api import statuspage_documents
@@ -149,7 +149,7 @@ def before_any_report() -> Site:
     """A page that was set up just now: it has no address yet, and no report has come."""
     unknown: dict[str, Any] = {"since": None, "as_of": None, "known_since": None}
     every = [
-        replace(one, condition=Condition.SILENT, days=(), months=(), outages=(), **unknown)
+        replace(one, status=UptimeStatus.SILENT, days=(), months=(), outages=(), **unknown)
         for one in sites.usual()
     ]
     return sites.site(every, url="", silent=True, last_report_at=None)
@@ -198,7 +198,7 @@ def test_the_overall_status_has_statuspage_s_words(name: str, indicator: str, de
 
 
 def test_everything_down_is_critical() -> None:
-    every = [replace(one, condition=Condition.DOWN) for one in sites.usual()]
+    every = [replace(one, status=UptimeStatus.DOWN) for one in sites.usual()]
     assert summary(sites.site(every)).status.indicator == "critical"
 
 
@@ -262,5 +262,5 @@ def test_maintenance_links_to_its_place_in_the_history() -> None:
         ("maintenance", "base", "Database: maintenance"),
     ],
 )
-def test_a_badge_shows_the_condition_in_words(name: str, badge: str, text: str) -> None:
+def test_a_badge_shows_the_status_in_words(name: str, badge: str, text: str) -> None:
     assert f'aria-label="{text}"' in render(sites.ALL[name](), f"badge/{badge}.svg")

@@ -13,7 +13,7 @@ from msgspec.structs import replace
 from sqlalchemy import Engine, text
 
 from garant.client.status.maintenance import Phase
-from garant.client.status.targets import Condition
+from garant.client.status.targets import UptimeStatus
 from garant.time import DAY, HOUR, MINUTE, format_instant
 from services.status.page.content.model import Correction, Site
 from services.status.page.subscribers import dispatch
@@ -44,7 +44,7 @@ from tests.services.status.kit.basics import (
     update,
 )
 
-DOWN, UP, UNMEASURED = Condition.DOWN, Condition.UP, Condition.UNMEASURED
+DOWN, UP, UNMEASURED = UptimeStatus.DOWN, UptimeStatus.UP, UptimeStatus.UNMEASURED
 EARLIER = NOW - HOUR
 API, WEB = component("api"), component("web")
 
@@ -315,7 +315,7 @@ moves = st.lists(
 @given(moves, st.lists(st.booleans(), min_size=9, max_size=9))
 @settings(max_examples=25, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])
 def test_restarts_and_repeated_pages_change_nothing_of_what_is_sent(
-    engine: Engine, moves: list[tuple[str, Condition]], restarts: list[bool]
+    engine: Engine, moves: list[tuple[str, UptimeStatus]], restarts: list[bool]
 ) -> None:
     pages = [
         site(API, WEB, changes=[change(what, NOW + n, of) for n, (of, what) in enumerate(moves[:length])])
@@ -337,15 +337,15 @@ def test_restarts_and_repeated_pages_change_nothing_of_what_is_sent(
     assert notified(True) == notified(False) == expected(moves)
 
 
-def expected(moves: list[tuple[str, Condition]]) -> list[tuple[str, str]]:
+def expected(moves: list[tuple[str, UptimeStatus]]) -> list[tuple[str, str]]:
     """The same, computed in another way: of each component the last turn waits, up to its third outage."""
     emails = []
     for id, recipients in (("api", [ANNA]), ("web", [ANNA, BEAT])):
-        turns: list[tuple[int, Condition]] = []
+        turns: list[tuple[int, UptimeStatus]] = []
         for number, move in enumerate(moves):
             if move == (id, UP if len(turns) % 2 else DOWN):
                 turns.append((number, move[1]))
-        for number, condition in turns[:5][-1:]:
+        for number, status in turns[:5][-1:]:
             components = [
                 {
                     "name": id.upper(),
@@ -354,7 +354,7 @@ def expected(moves: list[tuple[str, Condition]]) -> list[tuple[str, str]]:
                     "gap_ms": 0,
                 }
             ]
-            about = {"kind": "change", "condition": condition.value, "components": components, "unlisted": 0}
+            about = {"kind": "change", "condition": status.value, "components": components, "unlisted": 0}
             emails += [(who, str(about)) for who in recipients]
     return sorted(emails)
 

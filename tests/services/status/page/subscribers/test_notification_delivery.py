@@ -14,7 +14,7 @@ from sqlalchemy.exc import OperationalError
 from structlog.testing import capture_logs
 
 from cli.local.ports import free_port
-from garant.client.status.targets import Condition
+from garant.client.status.targets import UptimeStatus
 from garant.time import HOUR, Instant
 from services.status.page.subscribers import notification_delivery
 from services.status.page.subscribers.dispatch import Dispatcher
@@ -68,7 +68,7 @@ def notify_two(engine: Engine) -> dict[str, str]:
     dispatcher = Dispatcher(engine, clock())
     dispatcher.dispatch(site(component("api")))
     ids = {address: subscribe(engine, address, None, NOW - HOUR) for address in (ANNA, BEAT)}
-    assert dispatcher.dispatch(site(component("api"), changes=[change(Condition.DOWN)])) == 1
+    assert dispatcher.dispatch(site(component("api"), changes=[change(UptimeStatus.DOWN)])) == 1
     return ids
 
 
@@ -143,7 +143,11 @@ async def test_outdated_news_is_dropped_in_both_queues_and_an_incident_goes_firs
     engine: Engine, support: Engine
 ) -> None:
     notify_two(engine)
-    history = [change(Condition.DOWN), change(Condition.UP, NOW + 1), change(Condition.DOWN, NOW + 2)]
+    history = [
+        change(UptimeStatus.DOWN),
+        change(UptimeStatus.UP, NOW + 1),
+        change(UptimeStatus.DOWN, NOW + 2),
+    ]
     with serve_api(support, clock()) as url:
         async with delivering(engine, url, clock()):
             await until(lambda: not rows(engine, notifications))
@@ -201,12 +205,15 @@ async def test_an_email_that_was_set_aside_never_follows_later_news_of_the_same_
     both = component("api"), component("web")
     Dispatcher(engine, clock()).dispatch(site(*both))
     subscribe(engine, ANNA, None, NOW - HOUR)
-    down, first = [change(Condition.DOWN), change(Condition.DOWN, of="web")], incident_update("u1")
+    down, first = [change(UptimeStatus.DOWN), change(UptimeStatus.DOWN, of="web")], incident_update("u1")
     other = incident(first, id="i2")
     Dispatcher(engine, clock()).dispatch(site(*both, changes=down, incidents=(incident(first), other)))
     for row in rows(engine, notifications):
         break_for(monkeypatch, notification_delivery, "addressed", row.id)
-    up, later = change(Condition.UP, NOW + 9, before=Condition.DOWN), incident(first, incident_update("u2"))
+    up, later = (
+        change(UptimeStatus.UP, NOW + 9, before=UptimeStatus.DOWN),
+        incident(first, incident_update("u2")),
+    )
     Dispatcher(engine, clock(NOW + 10)).dispatch(site(*both, changes=[*down, up], incidents=(later, other)))
     with serve_api(support, clock()) as url:
         async with delivering(engine, url, clock(NOW + 20)):

@@ -34,9 +34,9 @@ def test_a_flapping_component_counts_as_down_until_it_has_settled(engine, restar
     page = Page(engine, "api", restarts=restarts)
     page.flap("api", 8)
     page.wait(29 * MINUTE)
-    assert page.conditions() == ["down", "up", "down", "up", "down"]
+    assert page.statuses() == ["down", "up", "down", "up", "down"]
     page.wait(MINUTE)
-    assert page.conditions() == ["down", "up"] * 3
+    assert page.statuses() == ["down", "up"] * 3
     page.wait(HOUR)
     assert (page.chat, len(page.json)) == (["API: down", "API: up"] * 3, 16)
 
@@ -78,20 +78,20 @@ def test_a_waiting_message_is_dropped_when_all_of_it_is_outdated(engine):
     waiting = sorted((who, about["condition"]) for who, about in queued_emails(engine))
     assert waiting == [(ANNA, "down"), (ANNA, "up"), (BEAT, "up")]
     page.turn(UP, "api")
-    assert (page.conditions(), page.chat, len(page.json)) == (["up", "up"], ["WEB: up", "API: up"], 4)
+    assert (page.statuses(), page.chat, len(page.json)) == (["up", "up"], ["WEB: up", "API: up"], 4)
 
 
 @pytest.mark.parametrize(("turns", "truth"), [([DOWN], "up"), ([DOWN, UP], "down")])
 def test_a_change_that_leaves_the_page_is_taken_back_unless_the_page_only_lags(engine, turns, truth):
     page = Page(engine, "api")
-    for condition in turns:
-        page.turn(condition, "api")
+    for status in turns:
+        page.turn(status, "api")
     page.changes.pop()
     page.wait(SECOND)
     assert len(page.emails) == len(turns)
     page.wait(MINUTE)
     page.wait(HOUR)
-    assert page.conditions()[len(turns) :] == [truth]
+    assert page.statuses()[len(turns) :] == [truth]
 
 
 def test_only_new_keys_are_written(engine):
@@ -127,7 +127,7 @@ def test_an_outage_from_before_the_bookmarks_gets_its_end_however_long_it_lasts(
     page.restarts = True
     page.wait(100 * DAY)
     page.turn(UP, "api")
-    assert page.conditions() == ["down", "up"]
+    assert page.statuses() == ["down", "up"]
 
 
 def told_to_beat(page: Page) -> list[str]:
@@ -161,5 +161,5 @@ def test_an_outage_that_began_just_before_a_component_seemed_settled_is_told_wit
     page.wait(30 * MINUTE)
     page.changes.append(change(DOWN, began := page.clock.now - MINUTE))
     page.wait(2 * MINUTE)
-    assert page.conditions()[-2:] == ["up", "down"]
+    assert page.statuses()[-2:] == ["up", "down"]
     assert page.emails[-1]["components"][0]["at"] == format_instant(began)

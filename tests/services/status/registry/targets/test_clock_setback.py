@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from garant.client.status.targets import Condition
+from garant.client.status.targets import UptimeStatus
 from garant.time import HOUR, MINUTE
 from services.status.page.rendering.overall_state import overall_state
 from services.status.registry.targets.latest_results import LatestResults, find_ahead
@@ -31,11 +31,11 @@ def test_the_page_and_staff_see_no_state_of_a_target_that_is_ahead() -> None:
     assert projection.note_ahead({"shop"}, NOON)
     assert not projection.note_ahead({"shop"}, NOON + 1)
     site = projection.site(NOON + 1)
-    assert [one.condition for one in site.components.values()] == [Condition.SILENT, Condition.UP]
+    assert [one.status for one in site.components.values()] == [UptimeStatus.SILENT, UptimeStatus.UP]
     assert (overall_state(site), site.components["shop"].since) == ("unmeasured", NOON)
     view = views.find("shop", NOON)
     assert view is not None
-    assert (view.condition, view.since) == (Condition.SILENT, NOON)
+    assert (view.status, view.since) == (UptimeStatus.SILENT, NOON)
     assert "shop" in views.perhaps_not_up(NOON)
     assert "shop" in views.perhaps_unmeasured(NOON)
     assert "shop" not in views.surely_measured(NOON)

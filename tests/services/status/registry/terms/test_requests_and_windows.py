@@ -55,7 +55,7 @@ def test_failed_requests_are_downtime_but_neither_make_nor_hide_an_outage():
     shop = page.component(NOW)
     assert shop.months[0].figure.down_ms == shop.days[-1].figure.down_ms == 6 * MINUTE
     assert [one.down_ms for one in shop.outages] == [20 * MINUTE]
-    assert page.conditions(NOW) == ["up", "down", "up"]
+    assert page.statuses(NOW) == ["up", "down", "up"]
     assert "Failed requests count as downtime" in render(page.at(NOW), COMPONENT)
     assert page_under(BUILT_IN, *events).component(NOW).months[0].figure.down_ms == 20 * MINUTE
 
@@ -63,7 +63,7 @@ def test_failed_requests_are_downtime_but_neither_make_nor_hide_an_outage():
 def test_a_standing_window_is_not_shown_but_an_outage_in_it_is():
     site = page_under(promising(maintenance=WINDOWS), state("2026-11-20 11:00", "down")).at(NOW)
     shop = site.components["shop"]
-    assert (shop.condition, site.maintenance) == ("down", ())
+    assert (shop.status, site.maintenance) == ("down", ())
     assert [(one.down_ms, one.ends_at) for one in shop.outages] == [(HOUR, None)]
     assert not any(one.figure.excluded_ms for one in shop.days)
     assert (shop.days[-1].figure.down_ms, shop.months[0].figure.down_ms) == (HOUR, 0)
@@ -81,7 +81,7 @@ def test_whole_period_changes_nothing_for_a_component(period):
 def test_staff_see_a_target_that_is_only_counted_and_each_new_count():
     page = ProjectedPage({"shop": ("other",)}, NOW).record(counted("2026-11-10 09:00", 60, 10))
     views = TargetViews(page.projection, SimpleNamespace(of=lambda _: {}), SILENT_AFTER)
-    assert views.find("app", page.now).condition == "silent"
+    assert views.find("app", page.now).status == "silent"
     assert views.month("app", page.now).figure.down_ms == 0
     page.record(terms_event("t", date(2020, 1, 1), False, by_requests()))
     assert views.month("app", page.now).figure.down_ms == 6 * MINUTE

@@ -8,7 +8,7 @@ import pytest
 from sqlalchemy import update
 from structlog.testing import capture_logs
 
-from garant.client.status.targets import Condition
+from garant.client.status.targets import UptimeStatus
 from garant.time import HOUR, MINUTE
 from services.status.alerts.conditions.finders import find_in_alerts
 from services.status.api import build_api
@@ -124,7 +124,7 @@ def test_a_paced_change_comes_as_a_card(engine):
     site = Page(engine, "api")
     with write_transaction(engine) as connection:
         connection.execute(update(webhooks).where(webhooks.c.format == "slack").values(format="teams"))
-    site.turn(Condition.DOWN, "api", delivers=False)
+    site.turn(UptimeStatus.DOWN, "api", delivers=False)
     cards = [call.body for call in rows(engine, webhook_calls) if "attachments" in call.body]
     assert [texts(body)[0] for body in cards] == ["API: down"]
 

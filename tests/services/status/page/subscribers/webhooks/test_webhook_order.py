@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from sqlalchemy import Engine
 
-from garant.client.status.targets import Condition
+from garant.client.status.targets import UptimeStatus
 from garant.time import DAY, HOUR, MINUTE, SECOND, Instant
 from services.status.page.subscribers.announcements import Announcement
 from services.status.page.subscribers.webhooks.delivery import _due_calls, _note_result, post
@@ -20,7 +20,7 @@ URL = "https://hooks.demo.example/"
 
 def announce(engine: Engine, after_ms: int, key: str) -> None:
     with write_transaction(engine) as connection:
-        news = [Announcement(key, NOW, (), change(Condition.UP))]
+        news = [Announcement(key, NOW, (), change(UptimeStatus.UP))]
         queue_calls(connection, PAGE, news, Instant(NOW + after_ms))
 
 

@@ -19,7 +19,7 @@ import pytest
 from msgspec.structs import replace
 from sqlalchemy import Engine, select, update
 
-from garant.client.status.targets import Condition
+from garant.client.status.targets import UptimeStatus
 from garant.time import DAY, SECOND, Instant
 from services.status.api import build_api
 from services.status.page.subscribers.announcements import Announcement
@@ -301,7 +301,9 @@ async def test_missed_calls_follow_later_and_410_stops_the_webhook(
         await until(lambda: {state for state, _, _ in states(engine)} == {"delivered"})
         receiver.answer = b"HTTP/1.1 410 Gone\r\nContent-Length: 0\r\n\r\n"
         with write_transaction(engine) as connection:
-            announced = [Announcement(f"change/x{n}", now() + n, (), change(Condition.UP)) for n in range(3)]
+            announced = [
+                Announcement(f"change/x{n}", now() + n, (), change(UptimeStatus.UP)) for n in range(3)
+            ]
             queue_calls(connection, PAGE, announced, now())
         await until(lambda: [one[0] for one in states(engine)].count("given up") == 3)
     assert len(receiver.received) == 4  # of the last three calls, only the first
@@ -414,7 +416,7 @@ async def test_an_invalid_webhook_is_refused_with_advice(engine: Engine) -> None
 async def test_a_webhook_gets_only_the_components_it_wants(engine: Engine) -> None:
     with write_transaction(engine) as connection:
         hook, _, _ = add_webhook(connection, "https://a.example/", ["web"], None, clock(NOW - 1))
-        announced = [Announcement("change/1", NOW, ("api",), change(Condition.DOWN))]
+        announced = [Announcement("change/1", NOW, ("api",), change(UptimeStatus.DOWN))]
         announced.append(replace(announced[0], key="incident/1", components=()))
         queue_calls(connection, PAGE, announced, NOW)
         posted = latest_calls(connection, hook)
