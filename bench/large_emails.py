@@ -98,8 +98,8 @@ class _Support:
         self.wait(lambda: is_ready(port))
         time.sleep(10)  # it accepts emails only after it has read the subscriptions
 
-    def wait(self, condition: Callable[[], object]) -> None:
-        while not condition():
+    def wait(self, is_done: Callable[[], object]) -> None:
+        while not is_done():
             if self.process.poll() is not None:
                 raise RuntimeError("support has ended")
             time.sleep(0.2)

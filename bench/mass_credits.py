@@ -340,9 +340,9 @@ def _read_missed(settings: KafkaSettings) -> dict[str, int]:
     }
 
 
-def _count(engine: Engine, table: Table, *conditions: ColumnElement[bool]) -> int:
+def _count(engine: Engine, table: Table, *criteria: ColumnElement[bool]) -> int:
     with read_transaction(engine) as connection:
-        return connection.execute(select(func.count()).select_from(table).where(*conditions)).scalar_one()
+        return connection.execute(select(func.count()).select_from(table).where(*criteria)).scalar_one()
 
 
 def _wait(services: dict[str, Service], is_done: Callable[[], bool]) -> int:

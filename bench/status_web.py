@@ -121,8 +121,8 @@ class Reader(asyncio.Protocol):
         etag = self._etags.get(path)
         if etag is not None and self._chance.randrange(100) < self._fresh:
             etag = None
-        condition = f"If-None-Match: {etag}\r\n" if etag else ""
-        request = f"GET {path} HTTP/1.1\r\nHost: status\r\nAccept-Encoding: gzip, br\r\n{condition}\r\n"
+        header = f"If-None-Match: {etag}\r\n" if etag else ""
+        request = f"GET {path} HTTP/1.1\r\nHost: status\r\nAccept-Encoding: gzip, br\r\n{header}\r\n"
         self._asked = time.perf_counter()
         self._transport.write(request.encode())
 

@@ -24,7 +24,7 @@ from shared.restore.new_database import is_new_database
 
 _CANCEL = "data = NULL, state = 'cancelled', next_attempt_at = NULL, reason = 'its link has expired'"
 _SECRET_ROWS = (
-    # Each entry: the table, the condition for its rows with secrets, the UPDATE that blanks them (None:
+    # Each entry: the table, the criterion for its rows with secrets, the UPDATE that blanks them (None:
     # delete them), and what people must do after a restore without secrets.
     ("signing_keys", "private_key NOTNULL", "private_key = NULL", "signing key: a new one is made"),
     ("webhook_calls", "true", None, None),

@@ -73,7 +73,7 @@ def list_figures(
     for held in (one for one in list_held_credits(connection, among=among) if one.review != "claim"):
         yield held.subscription, ("held", held.currency, held.amount)
         yield held.subscription, ("held_at", "", held.held_at)
-    for name, credits, condition in (
+    for name, credits, criterion in (
         ("granted", _GRANTED_CREDITS, true()),
         ("goodwill", _GRANTED_CREDITS, _GRANTED_CREDITS.c.cause == GOODWILL),
         ("claimable", UNCLAIMED_CREDITS, ~is_expired(today)),
@@ -81,7 +81,7 @@ def list_figures(
     ):
         c = credits.c
         sums = select(c.subscription, c.currency, func.count(), func.sum(c.amount))
-        sums = sums.where(condition, is_among(c.subscription, among)).group_by(c.subscription, c.currency)
+        sums = sums.where(criterion, is_among(c.subscription, among)).group_by(c.subscription, c.currency)
         for id, currency, number, amount in connection.execute(sums):
             yield id, (name, currency, int(amount))
             if name == "granted":

@@ -58,7 +58,7 @@ Among = Sequence[str] | None
 
 
 def is_among(subscription: ColumnElement[str], among: Among) -> ColumnElement[bool]:
-    """Returns the SQL condition that the column `subscription` is in `among`. None matches every row."""
+    """Returns the SQL criterion that the column `subscription` is in `among`. None matches every row."""
     return true() if among is None else subscription.in_(among)
 
 
@@ -84,9 +84,9 @@ class _WholeNumber(TypeDecorator[Any]):
 _AMOUNT, _INSTANT = _WholeNumber(Amount), _WholeNumber(Instant)
 
 
-def _partial_index(name: str, column: str, condition: str) -> Index:
-    """Builds a partial index. SQLite uses it only if a query has exactly `condition`, without parameters."""
-    return Index(name, column, sqlite_where=text(condition), postgresql_where=text(condition))
+def _partial_index(name: str, column: str, criterion: str) -> Index:
+    """Builds a partial index. SQLite uses it only if a query has exactly `criterion`, without parameters."""
+    return Index(name, column, sqlite_where=text(criterion), postgresql_where=text(criterion))
 
 
 APPEND_ONLY = (
@@ -139,7 +139,7 @@ subscription_events = Table(
 )
 """The events of all subscriptions as JSON. They are published in the order of `sequence`."""
 IS_NOT_USAGE = ~subscription_events.c.event.startswith('{"type":"UsageCharged"')
-"""The SQL condition that excludes usage fees, which are in `subscription_events` only to be published."""
+"""The SQL criterion that excludes usage fees, which are in `subscription_events` only to be published."""
 
 outbox = Table(
     "outbox",

@@ -91,11 +91,11 @@ def _count_rows(
     gauge: Gauge,
     column: ColumnElement[str],
     values: Sequence[str],
-    *conditions: ColumnElement[bool],
+    *criteria: ColumnElement[bool],
 ) -> int:
     """For each of `values`, set the gauge with that label to the number of rows that have the value in
-    `column` and meet the `conditions`. Returns the sum of these numbers."""
-    query = select(column, func.count()).where(column.in_(values), *conditions).group_by(column)
+    `column` and meet the `criteria`. Returns the sum of these numbers."""
+    query = select(column, func.count()).where(column.in_(values), *criteria).group_by(column)
     numbers = dict.fromkeys(values, 0) | dict(connection.execute(query).all())
     for value, number in numbers.items():
         gauge.labels(value).set(number)

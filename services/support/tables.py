@@ -72,12 +72,12 @@ ERASED = "erased"
 """The value of the column `reason` for an email whose content was erased."""
 
 NEW_REPLY = "is_news AND state IN ('joined', 'released')"
-"""The SQL condition for the replies in `messages` that staff may still have to be notified of. A query must
+"""The SQL criterion for the replies in `messages` that staff may still have to be notified of. A query must
 use exactly this text for the partial index to apply."""
 
 
-def _partial_index(name: str, condition: str, *columns: str) -> Index:
-    return Index(name, *columns, sqlite_where=text(condition), postgresql_where=text(condition))
+def _partial_index(name: str, criterion: str, *columns: str) -> Index:
+    return Index(name, *columns, sqlite_where=text(criterion), postgresql_where=text(criterion))
 
 
 def _first_ticket_column() -> Column[str]:
@@ -592,7 +592,7 @@ failed and must be read again. `listed_at` is when all organizations were last r
 TO_BE_PACKED = (
     "length(data) BETWEEN 1 AND 1500000 AND purpose <> 'sign-in' AND state IN ('accepted', 'cancelled')"
 )
-"""The SQL condition for the sent or cancelled emails that are to be compressed ("packed"). Emails over 1.5 MB
+"""The SQL criterion for the sent or cancelled emails that are to be compressed ("packed"). Emails over 1.5 MB
 would cost much time and memory for little gain. Emails with sign-in links are not kept at all."""
 
 

@@ -46,7 +46,7 @@ def upsert(
     only_if: ColumnElement[bool] | None = None,
 ) -> bool:
     """Inserts a row, or updates the row with the same primary key. With `only_if`, an existing row is updated
-    only if it meets that condition. Returns whether anything was written."""
+    only if it meets that criterion. Returns whether anything was written."""
     key = [column.name for column in table.primary_key.columns]
     statement = (
         _insert(connection.dialect.name, table)

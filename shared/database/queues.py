@@ -106,7 +106,7 @@ def list_set_aside(queue: str, failing_for_s: float = 0) -> list[str]:
 
 
 def is_not_set_aside(queue: str, id: ColumnElement[Any]) -> ColumnElement[bool]:
-    """The SQL condition that the row with this `id` is not postponed by `set_aside`."""
+    """The SQL criterion that the row with this `id` is not postponed by `set_aside`."""
     if not (rows := list_set_aside(queue)):
         return true()
     return cast(id, String).not_in(bindparam(None, rows, literal_execute=True))  # there may be very many
@@ -130,7 +130,7 @@ def take_results[Result, Key](attempts: dict[asyncio.Task[Result], Key]) -> list
 
 
 def is_due(queue: Table, now: int) -> ColumnElement[bool]:
-    """The SQL condition that a row's `next_attempt_at` has been reached. NULL is never due."""
+    """The SQL criterion that a row's `next_attempt_at` has been reached. NULL is never due."""
     return queue.c.next_attempt_at <= now
 
 

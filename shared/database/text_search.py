@@ -35,7 +35,7 @@ def is_storable(text: str) -> bool:
 
 
 def contains_text(query: str, *columns: ColumnElement[str]) -> ColumnElement[bool]:
-    """The condition that one of the columns contains `query`: "backerei" and "BAECKEREI" find "Bäckerei"."""
+    """The criterion that one of the columns contains `query`: "backerei" and "BAECKEREI" find "Bäckerei"."""
     typed = [one for one in sorted(spellings(query)) if 0 < len(one) <= _LONGEST]
     pattern = "|".join(map(_build_pattern, typed))
     others = [one.split() for one in typed if " " in one or one != query.lower() or not query.isascii()]
@@ -52,13 +52,13 @@ def contains_text(query: str, *columns: ColumnElement[str]) -> ColumnElement[boo
 
 
 class _ByDialect(FunctionElement[bool]):
-    """An SQL condition that compiles to its first argument on SQLite, and to its second elsewhere."""
+    """An SQL criterion that compiles to its first argument on SQLite, and to its second elsewhere."""
 
     type, inherit_cache = Boolean(), True
 
 
 @compiles(_ByDialect)
-def _choose_condition(element: _ByDialect, compiler: Any, **options: Any) -> str:
+def _choose_criterion(element: _ByDialect, compiler: Any, **options: Any) -> str:
     on_sqlite, elsewhere = element.clauses
     return f"({compiler.process(on_sqlite if compiler.dialect.name == 'sqlite' else elsewhere, **options)})"
 

@@ -43,7 +43,7 @@ class HeardLocations:
 
     def alerts(self, location: LocationConfigured) -> dict[str, MonitorReported]:
         known, added = self.known_alerts(location.location).items(), location.added_at
-        # The first condition is only a shortcut: the receiver runs this for every call.
+        # The first test is only a shortcut: the receiver runs this for every call.
         return {id: one for id, one in known if one.changes[0].received_at >= added or _time_of(one) >= added}
 
     def known_alerts(self, name: str) -> Mapping[str, MonitorReported]:

@@ -116,11 +116,11 @@ _released_through = (
     .scalar_subquery()
 )
 IS_HELD = and_(limit_checks.c.hold_reason.is_not(None), ledger_entries.c.sequence > _released_through)
-"""The SQL condition that a daily limit still holds a ledger entry. The query must join `limit_checks`."""
+"""The SQL criterion that a daily limit still holds a ledger entry. The query must join `limit_checks`."""
 NEEDS_REVIEW = and_(credit_reviews.c.reason.is_not(None), ledger_entries.c.sequence > _released_through)
-"""The SQL condition that a ledger entry still waits for a review. The query must join `credit_reviews`."""
+"""The SQL criterion that a ledger entry still waits for a review. The query must join `credit_reviews`."""
 HAS_CLAIM_HOLD = and_(claim_holds.c.entry.is_not(None), ledger_entries.c.sequence > _released_through)
-"""The SQL condition that a claim still awaits approval. The query must join `claim_holds`."""
+"""The SQL criterion that a claim still awaits approval. The query must join `claim_holds`."""
 CHECK_OF_ENTRY = limit_checks.c.entry == ledger_entries.c.sequence
 
 IS_CLAIMED = (
@@ -130,7 +130,7 @@ IS_CLAIMED = (
     .correlate(ledger_entries)
     .exists()
 )
-"""The SQL condition that a ledger entry belongs to a credit with an accepted claim."""
+"""The SQL criterion that a ledger entry belongs to a credit with an accepted claim."""
 
 _derived: dict[str, ColumnElement[Any]] = {
     "kind": case((write_offs.c.entry.is_not(None), "write-off"), else_=ledger_entries.c.kind),
@@ -191,8 +191,8 @@ def _select_by_key(value: str, key: Sequence[str]) -> Select[Any]:
     """Builds a query for `_read_by_key` that selects the column `value` by the columns in `key`. Each key
     column gets its own IN list, because SQLite uses no index for an IN list of tuples."""
     c = ledger_entries.c
-    conditions = [c[name].in_(bindparam(f"key_{n}", expanding=True)) for n, name in enumerate(key)]
-    return select(*(c[name] for name in (value, *key))).where(*conditions)
+    criteria = [c[name].in_(bindparam(f"key_{n}", expanding=True)) for n, name in enumerate(key)]
+    return select(*(c[name] for name in (value, *key))).where(*criteria)
 
 
 _RECORDS_BY_POSITION = _select_by_key("record", _POSITION)

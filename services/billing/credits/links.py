@@ -30,10 +30,10 @@ def read_link(connection: Connection, number: int) -> Row[Any]:
     return link
 
 
-def _read(connection: Connection, condition: ColumnElement[bool]) -> Row[Any] | None:
-    """Returns the active link that meets `condition`, or None. The row's `author` is the staff id of the
+def _read(connection: Connection, criterion: ColumnElement[bool]) -> Row[Any] | None:
+    """Returns the active link that meets `criterion`, or None. The row's `author` is the staff id of the
     link's creator."""
-    query = select(credit_links).where(condition, credit_links.c.ended_at.is_(None))
+    query = select(credit_links).where(criterion, credit_links.c.ended_at.is_(None))
     return connection.execute(query).one_or_none()
 
 

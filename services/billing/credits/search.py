@@ -68,14 +68,14 @@ def find_credits(
 
 
 def _has_status(status: CreditStatus, today: date) -> ColumnElement[bool]:
-    """Returns the SQL condition that a credit has `status`, as `CreditBalance.status_on` defines it. The
-    condition applies to the credit's first ledger entry."""
+    """Returns the SQL criterion that a credit has `status`, as `CreditBalance.status_on` defines it. The
+    criterion applies to the credit's first ledger entry."""
     c = ledger_entries.c
     is_held, is_unclaimed, is_written_off = (
         c.credit.in_(select(one.c.credit)) for one in (HELD_CREDITS, UNCLAIMED_CREDITS, WRITTEN_OFF_CREDITS)
     )
     open_amount = sum_open(c.subscription, c.credit)
-    conditions: dict[CreditStatus, ColumnElement[bool]] = {
+    criteria: dict[CreditStatus, ColumnElement[bool]] = {
         # Match by entry: with lists of subscriptions and of credits, the database would try every pair.
         "claimable": c.sequence.in_(_first_entries(UNCLAIMED_CREDITS).where(~is_expired(today))),
         "expired": c.sequence.in_(_first_entries(UNCLAIMED_CREDITS).where(is_expired(today))),
@@ -84,7 +84,7 @@ def _has_status(status: CreditStatus, today: date) -> ColumnElement[bool]:
         "deducted": and_(open_amount == 0, ~is_written_off),
         "written-off": and_(c.sequence.in_(_first_entries(WRITTEN_OFF_CREDITS)), open_amount == 0),
     }
-    return conditions[status]
+    return criteria[status]
 
 
 def _first_entries(credits: Subquery) -> Select[Any]:

@@ -98,7 +98,7 @@ WRITTEN_OFF_CREDITS = (
 
 
 def is_expired(today: date) -> ColumnElement[bool]:
-    """Returns the SQL condition that the claim deadline of a row in UNCLAIMED_CREDITS has passed."""
+    """Returns the SQL criterion that the claim deadline of a row in UNCLAIMED_CREDITS has passed."""
     return and_(UNCLAIMED_CREDITS.c.until.is_not(None), UNCLAIMED_CREDITS.c.until < today)
 
 

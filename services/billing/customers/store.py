@@ -96,7 +96,7 @@ def list_names(
 
 
 def has_name(account: ColumnElement[str], text: str) -> ColumnElement[bool]:
-    """The condition that the customer with this account has `text` in its name."""
+    """The criterion that the customer with this account has `text` in its name."""
     return account.in_(select(customers.c.account).where(contains_text(text, customers.c.name)))
 
 

@@ -22,7 +22,7 @@ from services.billing.tables import IS_NOT_USAGE, invoice_lines, invoices, subsc
 from shared.calendar import local_date
 
 IS_FINAL = invoices.c.term_start == invoices.c.term_end
-"""The SQL condition that an invoice is a final invoice, which has an empty billing period."""
+"""The SQL criterion that an invoice is a final invoice, which has an empty billing period."""
 _event = subscription_events.c
 CHANGED_AND_CANCELLED = (
     select(_event.subscription)

@@ -14,7 +14,7 @@ from services.billing.subscriptions.state import Subscription, Term
 from services.billing.tables import import_holds, invoice_starts, invoices
 
 IS_WAITING = ~exists().where(invoice_starts.c.subscription == import_holds.c.subscription)
-"""The SQL condition that an import hold still waits for staff to decide whether its periods are invoiced.
+"""The SQL criterion that an import hold still waits for staff to decide whether its periods are invoiced.
 
 The wait ends when the subscription gets a row in `invoice_starts`. Normally the decision adds that row. A
 restore that suspends the subscription's invoicing adds one too, and the suspension then replaces the hold.

@@ -39,7 +39,7 @@ _VOID_WITH_PDF = select(invoices.c.number).join(voids).where(invoices.c.due_on.i
 _VOID_WITHOUT_PDF = select(invoices.c.account).join(voids).where(invoices.c.due_on.is_(None))
 """The email of such an invoice announces the void, so it must arrive like any other."""
 _HAS_FAILED = _email.problem != literal_column("'no-address'")
-"""The SQL condition of the partial index on failed emails. A query includes this condition so that the
+"""The SQL criterion of the partial index on failed emails. A query includes this criterion so that the
 database can use the index and skip all other emails."""
 _is_reported = _HAS_FAILED & _email.problem.in_((*_PROBLEMS.values(), "lost"))
 _is_with_support = _email.sent_at.is_not(None) | _is_reported

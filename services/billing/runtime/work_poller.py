@@ -32,14 +32,12 @@ class WorkPoller:
         self._questions: list[ColumnElement[bool]] = []
         self._watches: list[WriteWatch] = []
 
-    def watch(
-        self, key: ColumnElement[Any], *conditions: ColumnElement[bool]
-    ) -> Callable[[], Awaitable[None]]:
-        """Returns a function that waits for work: a row that meets the `conditions`. The wait also ends when
+    def watch(self, key: ColumnElement[Any], *criteria: ColumnElement[bool]) -> Callable[[], Awaitable[None]]:
+        """Returns a function that waits for work: a row that meets the `criteria`. The wait also ends when
         this process writes to the database, and may end early. Each poll selects `min(key)` of the matching
         rows, so an index must cover that query. Call `watch` before `run`."""
         # For EXISTS PostgreSQL would read the whole table, in the hope of an early match.
-        self._questions.append(select(func.min(key)).where(*conditions).scalar_subquery().is_not(None))
+        self._questions.append(select(func.min(key)).where(*criteria).scalar_subquery().is_not(None))
         self._watches.append(WriteWatch(self._engine))
         return partial(self._watches[-1].wait, _LONGEST_WAIT_S)
 

@@ -21,7 +21,7 @@ from shared.database import lock_name, upsert_all, write_transaction
 
 _c = stripe_subscriptions.c
 IS_PENDING = _c.pending_since >= date.min
-"""The SQL condition for a subscription with unapplied changes. Unlike IS NOT NULL, a range uses the index."""
+"""The SQL criterion for a subscription with unapplied changes. Unlike IS NOT NULL, a range uses the index."""
 IS_DUE = IS_PENDING & _c.problem.is_(None)
 IS_MISSING = _c.history.contains('"is_missing":true', autoescape=True)
 

@@ -14,7 +14,7 @@ from shared.database import read_transaction
 
 _transfer = credit_transfers.c
 IS_LEFT_BEHIND = func.coalesce(_transfer.problem, "").startswith(LEFT_BEHIND)
-"""The SQL condition for a transfer whose problem says that an earlier system may still deduct it."""
+"""The SQL criterion for a transfer whose problem says that an earlier system may still deduct it."""
 
 
 def wait_if_left_behind(engine: Engine, transfer: Row[Any], system: str | None, now: int) -> bool:

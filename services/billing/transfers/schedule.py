@@ -79,10 +79,8 @@ def retry_transfers(engine: Engine, now: Instant, credit: str | None = None) -> 
     return update_transfers(engine, chosen, next_attempt_at=now)
 
 
-def update_transfers(engine: Engine, *conditions: ColumnElement[bool], **values: object) -> int:
-    """Changes the transfers that meet the conditions and are not closed yet. Returns how many."""
+def update_transfers(engine: Engine, *criteria: ColumnElement[bool], **values: object) -> int:
+    """Changes the transfers that meet the criteria and are not closed yet. Returns how many."""
     is_open = credit_transfers.c.next_attempt_at.is_not(None)
     with write_transaction(engine) as connection:
-        return connection.execute(
-            update(credit_transfers).where(is_open, *conditions).values(values)
-        ).rowcount
+        return connection.execute(update(credit_transfers).where(is_open, *criteria).values(values)).rowcount

@@ -14,12 +14,12 @@ from services.billing.transfers.payouts import sum_paid_by_hand
 NO_CONNECTOR = "api"
 """The `system` of a transfer that no connector handles, so that only an API call settles it."""
 IS_BATCHED = select(batch_lines).where(IS_OPEN, batch_lines.c.credit == credit_transfers.c.credit).exists()
-"""The SQL condition that a transfer's credit is in an open batch, and so must not be deducted elsewhere."""
+"""The SQL criterion that a transfer's credit is in an open batch, and so must not be deducted elsewhere."""
 IS_TO_DEDUCT = and_(
     credit_transfers.c.next_attempt_at.is_not(None), credit_transfers.c.amount > 0, ~IS_BATCHED
 )
 MAY_BE_AT_WEBHOOK = or_(credit_transfers.c.system == "webhook", credit_transfers.c.system.is_(None))
-"""The SQL condition that a transfer may have gone to the webhook. A restored transfer names no system."""
+"""The SQL criterion that a transfer may have gone to the webhook. A restored transfer names no system."""
 _REFERENCES = select(credit_transfers.c.credit, credit_transfers.c.reference).where(
     IS_TO_DEDUCT,
     credit_transfers.c.subscription.in_(bindparam("ids", expanding=True)),

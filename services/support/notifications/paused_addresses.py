@@ -52,7 +52,7 @@ def find_paused(
 
 
 def _is_singled_out(since: int) -> ColumnElement[bool]:
-    """An SQL condition on a refused email: the relay does not know this recipient, but knows others.
+    """An SQL criterion on a refused email: the relay does not know this recipient, but knows others.
 
     Refusals other than 5.1.1 may be due to the relay's resolver or our account. And a relay that accepted
     nothing at the time may have lost its list of users, unless it has refused only one address in that way.

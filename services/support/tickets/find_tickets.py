@@ -28,16 +28,16 @@ def list_tickets(connection: Connection, wanted: TicketFilter, now: int) -> list
     for column in ("status", "account", "subscription", "severity", "kind", "assignee"):
         if (value := getattr(wanted, column)) is not None:
             query = query.where(_c[column] == value)
-    conditions = (
+    criteria = (
         (wanted.assigned, _c.assignee.is_not(None)),
         (wanted.overdue, _overdue(now)),
         (wanted.waiting_for_customer, _OPEN & WAITS_FOR_CUSTOMER),
         (wanted.moved, _c.moved_to.is_not(None)),
         (wanted.set_aside, is_set_aside(now)),
     )
-    for is_wanted, condition in conditions:
+    for is_wanted, criterion in criteria:
         if is_wanted is not None:
-            query = query.where(condition if is_wanted else ~condition)
+            query = query.where(criterion if is_wanted else ~criterion)
     if wanted.before is not None:
         last = get_ticket(connection, wanted.before)
         query = query.where(tuple_(*order) < tuple_(*(getattr(last, column.key) for column in order)))
@@ -67,7 +67,7 @@ def count_tickets(connection: Connection, person: str | None, now: int) -> Ticke
 
 
 def _overdue(now: int) -> ColumnElement[bool]:
-    """An SQL condition that selects open tickets whose first response or resolution is overdue at `now`."""
+    """An SQL criterion that selects open tickets whose first response or resolution is overdue at `now`."""
     is_late = or_(_c.response == "missed", _c.due_at < now)
     response = and_(_c.responded_at.is_(None), _c.due_at.is_not(None), is_late)
     return _OPEN & (response | (func.coalesce(_c.resolution_due_at, now) < now))

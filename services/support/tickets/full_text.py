@@ -99,7 +99,7 @@ def join_words(text: str) -> str:
 
 
 def has_words(text: str) -> ColumnElement[bool]:
-    """The SQL condition for rows of `ticket_words` that contain every word of `text`, even as part of a word.
+    """The SQL criterion for rows of `ticket_words` that contain every word of `text`, even as part of a word.
 
     A number must match a whole word, or a ticket's number would be found in many other tickets. The index
     needs three characters, so short words are padded with spaces. One letter therefore matches only a whole
@@ -107,11 +107,11 @@ def has_words(text: str) -> ColumnElement[bool]:
     """
     words = _split_words(text)[:_SEARCHED_MOST]
     spelled = {word for spelling in spellings(text) for word in _split_words(spelling)}
-    conditions = (
+    criteria = (
         or_(*(ticket_words.c.words.like(_pattern(form)) for form in _list_forms(word, spelled)))
         for word in words
     )
-    return and_(*conditions) if words else false()
+    return and_(*criteria) if words else false()
 
 
 def _list_forms(word: str, spelled: set[str]) -> list[str]:

@@ -42,7 +42,7 @@ def find_return_time(ticket: Row[Any]) -> int | None:
 
 
 def is_set_aside(now: int) -> ColumnElement[bool]:
-    """The SQL condition for tickets that are still put aside at `now` (ms). It is never NULL."""
+    """The SQL criterion for tickets that are still put aside at `now` (ms). It is never NULL."""
     c = tickets.c
     return (
         c.remind_at.is_not(None)

@@ -22,7 +22,7 @@ from shared.database import Clock, read_transaction, write_transaction
 from shared.database.queues import is_not_set_aside, rest_until_work, run_queue, setting_aside
 
 WAITS_FOR_CUSTOMER = tickets.c.waiting_for_customer & tickets.c.reply_problem.is_(None)
-"""The SQL condition that staff wrote last, and that the customer has their reply."""
+"""The SQL criterion that staff wrote last, and that the customer has their reply."""
 
 _QUEUE = "support.undelivered-replies"
 _LOOK_EVERY_S = 1.0
@@ -36,7 +36,7 @@ def waits_for_customer(ticket: Row[Any]) -> bool:
 
 
 def is_stuck(now: int) -> ColumnElement[bool]:
-    """The SQL condition for the replies that have waited in the outbox for too long at `now` (ms)."""
+    """The SQL criterion for the replies that have waited in the outbox for too long at `now` (ms)."""
     return (_c.state == "waiting") & (_c.purpose == "reply") & (_c.created_at <= now - _STUCK_MS)
 
 
@@ -60,7 +60,7 @@ def follow_replies(engine: Engine, clock: Clock) -> None:
     changed = select(_t.ticket, problem.label("problem")).where(problem.is_distinct_from(_t.reply_problem))
     changed = changed.join(outgoing_emails, (_c.id == _t.last_reply) & (_c.ticket == _t.ticket))
     changed = changed.where(is_not_set_aside(_QUEUE, _t.ticket))
-    # Each of these conditions has an index.
+    # Each of these criteria has an index.
     candidates = union(*(changed.where(one) for one in (has_failed, stuck, _t.reply_problem.is_not(None))))
     with read_transaction(engine) as connection:
         found = connection.scalars(candidates).all()

@@ -111,7 +111,7 @@ def _read_open_rows(connection: Connection, now: int) -> tuple[Sequence[Row[Any]
 
 
 def _is_undelivered(now: int) -> ColumnElement[bool]:
-    """The SQL condition for emails that were not delivered, and for replies that are stuck in the outbox. A
+    """The SQL criterion for emails that were not delivered, and for replies that are stuck in the outbox. A
     reply counts as a response once it is written, so staff must learn if it is stuck."""
     return _UNDELIVERED | is_stuck(now)
 
@@ -152,17 +152,17 @@ def read_worklist(connection: Connection, now: int) -> Worklist:
 
 
 def _list(
-    connection: Connection, condition: ColumnElement[bool], *order: ColumnElement[Any]
+    connection: Connection, criterion: ColumnElement[bool], *order: ColumnElement[Any]
 ) -> Sequence[Row[Any]]:
-    query = select(tickets).where(condition).order_by(*order, tickets.c.received_at, tickets.c.ticket)
+    query = select(tickets).where(criterion).order_by(*order, tickets.c.received_at, tickets.c.ticket)
     return connection.execute(query.limit(LIST_LENGTH)).all()
 
 
 def _count(
-    connection: Connection, since: ColumnElement[int], condition: ColumnElement[bool]
+    connection: Connection, since: ColumnElement[int], criterion: ColumnElement[bool]
 ) -> tuple[int, int | None]:
-    """The number of rows that match `condition`, and their earliest `since` (ms) or None."""
-    count, oldest = connection.execute(select(func.count(), func.min(since)).where(condition)).one()
+    """The number of rows that match `criterion`, and their earliest `since` (ms) or None."""
+    count, oldest = connection.execute(select(func.count(), func.min(since)).where(criterion)).one()
     return int(count), None if oldest is None else int(oldest)
 
 

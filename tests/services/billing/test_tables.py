@@ -65,9 +65,9 @@ def billing(billing: Billing) -> Billing:
     return billing
 
 
-def row_of(billing: Billing, table: Table, condition: ColumnElement[bool] | None = None) -> dict[str, Any]:
+def row_of(billing: Billing, table: Table, criterion: ColumnElement[bool] | None = None) -> dict[str, Any]:
     """A row of the table, without the number that the database gives it."""
-    query = select(table) if condition is None else select(table).where(condition)
+    query = select(table) if criterion is None else select(table).where(criterion)
     row = billing.read(lambda connection: dict(connection.execute(query).mappings().first() or {}))
     assert row
     return {name: value for name, value in row.items() if name != "sequence"}

@@ -90,7 +90,7 @@ def test_another_unique_key_can_decide_what_is_missing(connection: Connection) -
         insert_missing(connection, stock, [{**PEARS, "label": "apples"}])
 
 
-def test_a_row_is_inserted_then_updated_where_the_condition_is_true(connection: Connection) -> None:
+def test_a_row_is_inserted_then_updated_where_the_criterion_is_true(connection: Connection) -> None:
     assert upsert(connection, stock, APPLES)
     assert upsert(connection, stock, {**APPLES, "pieces": 6})
     assert not upsert(connection, stock, {**APPLES, "pieces": 4}, only_if=stock.c.pieces < 4)

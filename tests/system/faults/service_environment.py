@@ -52,11 +52,11 @@ def kafka_environment(kafka: KafkaSettings) -> dict[str, str]:
     }
 
 
-def wait_until(condition: Callable[[], object], process: GarantProcess, describe: Callable[[], str]) -> None:
-    """Return once the condition is true. Fail with a description where the process ends before, or it takes
+def wait_until(is_done: Callable[[], object], process: GarantProcess, describe: Callable[[], str]) -> None:
+    """Return once `is_done()` is true. Fail with a description where the process ends before, or it takes
     too long."""
     deadline = time.monotonic() + WITHIN_S
-    while not condition():
+    while not is_done():
         assert process.poll() is None, f"it ended with {process.poll()}:\n{describe()}"
         assert time.monotonic() < deadline, f"it did not happen within {WITHIN_S:g} s:\n{describe()}"
         time.sleep(0.1)

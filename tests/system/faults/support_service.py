@@ -330,10 +330,10 @@ class SupportService:
         httpx.post(url, json=body, headers=headers, trust_env=False, timeout=60).raise_for_status()
 
 
-def count_rows(engine: Engine, table: Any, *conditions: Any) -> int:
-    """How many rows of the table meet the conditions."""
+def count_rows(engine: Engine, table: Any, *criteria: Any) -> int:
+    """How many rows of the table meet the criteria."""
     with engine.connect() as connection:
-        return int(connection.scalar(select(func.count()).select_from(table).where(*conditions)) or 0)
+        return int(connection.scalar(select(func.count()).select_from(table).where(*criteria)) or 0)
 
 
 def incoming_email(subject: str, to: str, text: str) -> bytes:

@@ -48,7 +48,7 @@ _WOULD_OVERTAKE = _columns.purpose.in_(AUTOMATIC) & exists().where(
     # With the plain columns, the database would search all waiting emails instead of the recipient's.
     (_earlier.state + _earlier.purpose) == "waiting" + _columns.purpose,
 )
-"""An SQL condition: an earlier email about a status change still waits for the same subscriber. These emails
+"""An SQL criterion: an earlier email about a status change still waits for the same subscriber. These emails
 must go out in order, so that the last one gives the current status."""
 
 

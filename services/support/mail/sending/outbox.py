@@ -133,9 +133,9 @@ def cancel_emails(connection: Connection, notification: str, reason: str) -> Non
     cancel_waiting(connection, _columns.notification == notification, reason=reason)
 
 
-def cancel_waiting(connection: Connection, *conditions: ColumnElement[bool], **values: object) -> None:
-    """Cancel the waiting emails that meet the conditions, and store `values` in their rows."""
-    waiting = update(outgoing_emails).where(*conditions, _columns.state == "waiting")
+def cancel_waiting(connection: Connection, *criteria: ColumnElement[bool], **values: object) -> None:
+    """Cancel the waiting emails that meet the criteria, and store `values` in their rows."""
+    waiting = update(outgoing_emails).where(*criteria, _columns.state == "waiting")
     connection.execute(waiting.values(state="cancelled", next_attempt_at=None, **values))
 
 

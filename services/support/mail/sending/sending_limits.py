@@ -37,7 +37,7 @@ _CONFIRMATION_PERCENT = 5
 
 
 def is_held(also_until: int = 0) -> ColumnElement[bool]:
-    """An SQL condition that selects the emails which wait for the review of a restore, and also all bulk
+    """An SQL criterion that selects the emails which wait for the review of a restore, and also all bulk
     emails that were written up to `also_until` (ms)."""
     is_old = (_c.created_at <= LAST_RESTORE) | (_c.created_at <= also_until)
     may_be_repeat = _c.purpose.in_(_WRITTEN_AGAIN) & select(counters).filter_by(name=RESTORED_AT).exists()
@@ -73,8 +73,8 @@ def fit_into_budget(
     for period, limit in ((MINUTE, limits.per_minute), (DAY, limits.per_day)):
         if limit and wanted:
             # With OR, the database would read each email instead of the index.
-            conditions = (_c.sent_at > now - period, _c.id.in_(in_progress))
-            rows = [connection.execute(counts.where(one)).one() for one in conditions]
+            criteria = (_c.sent_at > now - period, _c.id.in_(in_progress))
+            rows = [connection.execute(counts.where(one)).one() for one in criteria]
             sent, confirmations, automatic = map(sum, zip(*rows, strict=True))
             left = compute_budget(
                 limit, confirmations, sent - confirmations, for_confirmations=purposes == CONFIRMATIONS

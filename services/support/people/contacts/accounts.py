@@ -37,7 +37,7 @@ def select_account_ids(search: str, also: Sequence[str] = (), only: Sequence[str
     """Selects the sorted ids of the accounts that match the filters. `find_accounts` explains those."""
     of_subscriptions = select(subscriptions.c.account)
     of_contacts = select(contacts.c.account).where(IS_CONTACT)
-    if only:  # SQLite would build the whole union before it applied a condition on its result
+    if only:  # SQLite would build the whole union before it applied a criterion on its result
         of_subscriptions = of_subscriptions.where(subscriptions.c.account.in_(only))
         of_contacts = of_contacts.where(contacts.c.account.in_(only))
     if search:

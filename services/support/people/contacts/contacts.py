@@ -23,7 +23,7 @@ from shared.database import Clock, lock_name, upsert
 from shared.database.long_lists import in_parts
 
 IS_CONTACT = contacts.c.erased_at.is_(None) & contacts.c.removed_at.is_(None)
-"""The SQL condition that selects the contacts who were neither removed nor erased."""
+"""The SQL criterion that selects the contacts who were neither removed nor erased."""
 
 
 def put_contact(connection: Connection, wanted: Contact, clock: Clock, *, keep_opt_out: bool = False) -> bool:
@@ -135,12 +135,12 @@ def list_contacts_of(connection: Connection, accounts: Iterable[str]) -> list[Co
     return [contact for part in parts for contact in part]
 
 
-def _select_contacts(connection: Connection, condition: Any) -> list[Contact]:
-    """The contacts that meet the SQL `condition` and were neither removed nor erased, sorted by id."""
+def _select_contacts(connection: Connection, criterion: Any) -> list[Contact]:
+    """The contacts that meet the SQL `criterion` and were neither removed nor erased, sorted by id."""
     rows = connection.execute(
         select(contacts, addresses.c.address)
         .outerjoin(addresses)
-        .where(IS_CONTACT, condition)
+        .where(IS_CONTACT, criterion)
         .order_by(contacts.c.contact, addresses.c.place)
     )
     return [

@@ -20,7 +20,7 @@ def remove_tag(address: str) -> str:
 
 
 def has_any_tag(column: ColumnElement[str], address: str) -> ColumnElement[bool]:
-    """The SQL condition that `column` equals the lower-case `address` if case and plus tags are ignored."""
+    """The SQL criterion that `column` equals the lower-case `address` if case and plus tags are ignored."""
     plain, held = remove_tag(address), func.lower(column)
     name, _, domain = plain.rpartition("@")
     is_tagged = held.startswith(f"{name}+", autoescape=True) & held.endswith(f"@{domain}", autoescape=True)

@@ -66,7 +66,7 @@ def find_files_with(connection: Connection, addresses: list[str]) -> Iterator[tu
 def _iterate_note_files(
     connection: Connection, *which: ColumnElement[bool]
 ) -> Iterator[tuple[str, ColumnElement[bool], Attachment, Callable[[], Raw]]]:
-    """Yield each file's ticket, the condition for its row, its description and a function that reads it."""
+    """Yield each file's ticket, the criterion for its row, its description and a function that reads it."""
 
     def read(this: ColumnElement[bool]) -> Raw:
         with suppress(NoResultFound), read_blob(connection, c.content, this) as pieces:

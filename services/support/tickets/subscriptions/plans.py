@@ -19,8 +19,8 @@ PlansByDate = dict[date, str | None]
 """A subscription's plans, by the date from which each applies. None means the base terms."""
 
 
-def read_plans(connection: Connection, *conditions: ColumnElement[bool]) -> dict[str, PlansByDate]:
-    """The plans of the rows of `subscriptions` that meet the conditions, by subscription."""
+def read_plans(connection: Connection, *criteria: ColumnElement[bool]) -> dict[str, PlansByDate]:
+    """The plans of the rows of `subscriptions` that meet the criteria, by subscription."""
     s, c = subscriptions.c, plan_changes.c
     its_changes = (
         (c.subscription == s.subscription) & (c.account == s.account) & (c.effective_on >= s.starts_on)
@@ -28,7 +28,7 @@ def read_plans(connection: Connection, *conditions: ColumnElement[bool]) -> dict
     rows = connection.execute(
         select(s.subscription, s.starts_on, s.plan, c.effective_on, c.plan)
         .outerjoin(plan_changes, its_changes)
-        .where(*conditions)
+        .where(*criteria)
     )
     found: dict[str, PlansByDate] = {}
     for subscription, starts_on, first_plan, effective_on, plan in rows:

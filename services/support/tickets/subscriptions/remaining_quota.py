@@ -109,12 +109,12 @@ def has_quota_on(connection: Connection, subscription: str | None, day: date) ->
 
 
 def read_quota_promises(
-    connection: Connection, *conditions: ColumnElement[bool]
+    connection: Connection, *criteria: ColumnElement[bool]
 ) -> Callable[[str | None, date], bool]:
     """Returns a function that says whether a subscription has a quota on a date: since its year began, or
-    since a change of plan within that year. `conditions` select the subscriptions whose plans are loaded.
+    since a change of plan within that year. `criteria` select the subscriptions whose plans are loaded.
     Others get the base terms of that date."""
-    versions, all_plans = accepted_terms(connection), read_plans(connection, *conditions)
+    versions, all_plans = accepted_terms(connection), read_plans(connection, *criteria)
 
     def has_quota(subscription: str | None, day: date) -> bool:
         if (plans := all_plans.get(subscription or "")) is None:

@@ -16,10 +16,10 @@ type FollowSuccessors = Callable[[str | None, date], str | None]
 """Returns the successor that has taken over from a subscription by a date, or else that subscription."""
 
 
-def read_successors(connection: Connection, *conditions: ColumnElement[bool]) -> FollowSuccessors:
-    """Reads the successors of the rows of `subscriptions` that meet the conditions."""
+def read_successors(connection: Connection, *criteria: ColumnElement[bool]) -> FollowSuccessors:
+    """Reads the successors of the rows of `subscriptions` that meet the criteria."""
     s, c = subscriptions.c, target_changes.c
-    is_ending = (*conditions, s.ends_on.is_not(None))
+    is_ending = (*criteria, s.ends_on.is_not(None))
     since = connection.scalar(select(s.ends_on).where(*is_ending).order_by(s.ends_on).limit(1))
     if since is None:
         return lambda subscription, _: subscription
