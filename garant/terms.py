@@ -350,7 +350,7 @@ class OutOfHours(FirstResponseTerms, frozen=True):
 
 
 class RepeatedMisses(_Section, frozen=True):
-    """A condition on the credit for late responses: the credit is paid only if `missed` first-response
+    """A threshold for the credit for late responses: the credit is paid only if `missed` first-response
     deadlines were missed within `days` calendar days."""
 
     missed: Annotated[int, Meta(ge=1, le=1_000)]
@@ -510,7 +510,7 @@ FeeBasis = Literal["days", "twelfth", "price"]
 
 
 class CreditTerms(_Section, frozen=True):
-    """The conditions that apply to all credits: how the fee is calculated, the minimum and the caps, whether
+    """The rules that apply to all credits: how the fee is calculated, the minimum and the caps, whether
     the customer must claim a credit, and whether unused credit is forfeited when the subscription ends."""
 
     fee: Annotated[FeeBasis, Since(3, Literal["days", "twelfth"])] = "days"

@@ -352,7 +352,7 @@ def _preview_decline(credit: str, undo: bool) -> str:
     one = BILLING.call(GET_CREDIT, credit)
     parts = one.open, one.claimable, one.written_off if undo else "0"
     amount = format_amount(max(sum(map(parse_amount, parts)), 0))
-    effect = "is due again, subject to any earlier hold or condition" if undo else "will not be paid"
+    effect = "is due again, subject to any earlier hold or restriction" if undo else "will not be paid"
     if undo and not (one.decline_reason or (one.review == "unpromised" and one.written_off != "0.00")):
         click.echo(f"{credit} is not declined, so nothing changes")
     elif not undo and amount == "0.00":

@@ -3089,8 +3089,8 @@ components:
       - document
     CreditTerms:
       title: CreditTerms
-      description: 'The conditions that apply to all credits: how the fee is calculated, the minimum and the caps,
-        whether the customer must claim a credit, and whether unused credit is forfeited when the subscription ends.'
+      description: 'The rules that apply to all credits: how the fee is calculated, the minimum and the caps, whether
+        the customer must claim a credit, and whether unused credit is forfeited when the subscription ends.'
       type: object
       properties:
         fee:
@@ -3854,7 +3854,7 @@ components:
           default: null
         after:
           title: RepeatedMisses
-          description: 'A condition on the credit for late responses: the credit is paid only if `missed` first-response
+          description: 'A threshold for the credit for late responses: the credit is paid only if `missed` first-response
             deadlines were missed within `days` calendar days.'
           type:
           - object
@@ -4879,7 +4879,7 @@ components:
                   default: null
                 after:
                   title: RepeatedMisses
-                  description: 'A condition on the credit for late responses: the credit is paid only if `missed`
+                  description: 'A threshold for the credit for late responses: the credit is paid only if `missed`
                     first-response deadlines were missed within `days` calendar days.'
                   type:
                   - object
@@ -5613,7 +5613,7 @@ components:
       - author
     RepeatedMisses:
       title: RepeatedMisses
-      description: 'A condition on the credit for late responses: the credit is paid only if `missed` first-response
+      description: 'A threshold for the credit for late responses: the credit is paid only if `missed` first-response
         deadlines were missed within `days` calendar days.'
       type: object
       properties:
@@ -6523,7 +6523,7 @@ components:
               default: null
             after:
               title: RepeatedMisses
-              description: 'A condition on the credit for late responses: the credit is paid only if `missed` first-response
+              description: 'A threshold for the credit for late responses: the credit is paid only if `missed` first-response
                 deadlines were missed within `days` calendar days.'
               type:
               - object
@@ -7166,7 +7166,7 @@ components:
                   default: null
                 after:
                   title: RepeatedMisses
-                  description: 'A condition on the credit for late responses: the credit is paid only if `missed`
+                  description: 'A threshold for the credit for late responses: the credit is paid only if `missed`
                     first-response deadlines were missed within `days` calendar days.'
                   type:
                   - object

@@ -8,7 +8,7 @@ from services.billing.customers.parties import InvoicingRules
 from services.billing.customers.seller.store import has_seller, with_chosen_issuer
 from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.tables import (
-    credit_conditions,
+    credit_restrictions,
     invoices,
     ledger_entries,
     subscription_events,
@@ -22,8 +22,8 @@ _DATA = (
     select(subscriptions).join(invoices),
     select(subscriptions)
     .join(ledger_entries, ledger_entries.c.subscription == subscriptions.c.subscription)
-    .join(credit_conditions)
-    .where(credit_conditions.c.needs_claim),
+    .join(credit_restrictions)
+    .where(credit_restrictions.c.needs_claim),
     select(subscriptions)
     .join(subscription_events)
     .where(subscription_events.c.event.contains('"deployment":"on-premises"')),

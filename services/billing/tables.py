@@ -662,7 +662,7 @@ releases = Table(
 """Held credits that somebody released. A release covers the credit's revisions up to the ledger entry
 `through_entry`."""
 
-credit_conditions = Table(
+credit_restrictions = Table(
     "credit_conditions",
     metadata,
     Column("entry", ForeignKey("ledger_entries.sequence"), primary_key=True),
@@ -675,7 +675,7 @@ credit_conditions = Table(
 )
 """Whether a credit revision must be claimed, and whether it is forfeited when the subscription ends. No row
 means neither. A NULL `claim_until` means no deadline. `is_renewed` means that the claim period began anew.
-The new period runs from a decision of staff."""
+The new period runs from a decision of staff. The table's stored name has the older word for restrictions."""
 
 claims = Table(
     "claims",

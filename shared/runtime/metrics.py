@@ -57,8 +57,8 @@ def register_leavers_gauge(registry: CollectorRegistry) -> Gauge:
 
 
 def register_queue_failures(registry: CollectorRegistry, service: str) -> Counter:
-    """Adds `garant_queue_failures_total`, for a service that has queues of emails, webhooks or calls to its peers."""
-    what = "Times that a queued email, webhook call or call to a peer failed unexpectedly and was set aside."
+    """Adds `garant_queue_failures_total`, for a service that has queues of emails or calls."""
+    what = "Times that a queued email or HTTP call failed unexpectedly and was set aside."
     QUEUE_FAILURES[service] = Counter("garant_queue_failures", what, registry=registry)
     return QUEUE_FAILURES[service]
 

@@ -131,7 +131,7 @@ class LedgerEntry(Struct, frozen=True):
         return self.note if self.is_undo else None
 
 
-class _Conditions(NamedTuple):
+class _Restrictions(NamedTuple):
     revision: int
     is_grant: bool
     """Whether the revision raised the credit from zero."""
@@ -171,13 +171,13 @@ class CreditBalance(Struct, frozen=True):
     """Whether the unused part of the credit is written off when the subscription has ended."""
     written_off: Amount = Amount(0)
     was_earned: bool = False
-    """Whether any revision of the credit had a total other than zero. Only such revisions carry conditions,
+    """Whether any revision of the credit had a total other than zero. Only such revisions carry restrictions,
     such as a deadline for a claim."""
     review: ReviewReason | None = None
     """Why the credit's last revision needs a person's review. None if it needs no review, or if staff have
     released it."""
-    conditions: tuple[_Conditions, ...] = ()
-    """The conditions of each revision whose total was not zero, in the order of the revisions."""
+    restrictions: tuple[_Restrictions, ...] = ()
+    """The restrictions of each revision whose total was not zero, in the order of the revisions."""
     owed: Amount = Amount(0)
     """The unpaid amount that the customer keeps, although the terms forfeit unused credit at the
     subscription's end. The customer keeps what an invoice could have deducted, or everything if the
@@ -220,7 +220,7 @@ class CreditBalance(Struct, frozen=True):
     def was_automatic(self) -> bool:
         """Whether at least one revision of the credit was granted without requiring a claim. Such a credit
         may already have been approved for deduction, although the customer never claimed it."""
-        return not all(one.needs_claim for one in self.conditions)
+        return not all(one.needs_claim for one in self.restrictions)
 
     @property
     def claimable(self) -> Amount:
@@ -313,7 +313,7 @@ def _add_revision(before: CreditBalance | None, entry: LedgerEntry) -> CreditBal
     has_claim_hold = before.has_claim_hold or entry.has_claim_hold
     is_newest = entry.revision > max(before.revisions, default=0)
     return replace(
-        _add_conditions(before, entry) if entry.total else before,
+        _add_restrictions(before, entry) if entry.total else before,
         granted=Amount(before.granted + entry.amount),
         revisions=tuple(sorted((*before.revisions, entry.revision))),
         last_total=entry.total if is_newest else before.last_total,
@@ -323,20 +323,21 @@ def _add_revision(before: CreditBalance | None, entry: LedgerEntry) -> CreditBal
     )
 
 
-def _add_conditions(before: CreditBalance, entry: LedgerEntry) -> CreditBalance:
-    """Returns the balance updated with the conditions of the revision `entry`: whether the credit must be
+def _add_restrictions(before: CreditBalance, entry: LedgerEntry) -> CreditBalance:
+    """Returns the balance updated with the restrictions of the revision `entry`: whether the credit must be
     claimed, by when, and whether it is forfeited when the subscription ends.
 
-    For each condition, the credit's first and last revisions are compared, and the value that is better for
-    the customer applies. A backdated change of plan therefore cannot worsen the conditions that a credit was
-    granted with. Revisions in between are ignored, so that a mistaken change of plan can be undone. If a
+    For each restriction, the credit's first and last revisions are compared, and the value that is better for
+    the customer applies. A backdated change of plan therefore cannot tighten the restrictions that a credit
+    was granted with. Revisions in between are ignored, so that a mistaken change of plan can be undone. If a
     credit fell to zero and was granted again, the new grant counts as its first revision.
     """
-    added = _Conditions(
+    added = _Restrictions(
         entry.revision or 0, entry.amount == entry.total, entry.needs_claim, entry.claim_until, entry.forfeits
     )
-    conditions = tuple(sorted((*before.conditions, added), key=lambda one: one.revision))
-    first, last = next((one for one in reversed(conditions) if one.is_grant), conditions[0]), conditions[-1]
+    restrictions = tuple(sorted((*before.restrictions, added), key=lambda one: one.revision))
+    first = next((one for one in reversed(restrictions) if one.is_grant), restrictions[0])
+    last = restrictions[-1]
     return replace(
         before,
         needs_claim=first.needs_claim and last.needs_claim,
@@ -344,7 +345,7 @@ def _add_conditions(before: CreditBalance, entry: LedgerEntry) -> CreditBalance:
         claimed=before.claimed or entry.claimed,
         forfeits=first.forfeits and last.forfeits,
         was_earned=True,
-        conditions=conditions,
+        restrictions=restrictions,
     )
 
 

@@ -50,7 +50,7 @@ from services.billing.credits.holds.reasons import find_review_reasons
 from services.billing.credits.limits import CreditLimits, GrantedToday, LimitCheck, check_limits
 from services.billing.credits.restated import RESTATED, find_restated, hold_restated
 from services.billing.credits.restored_events import book_restored_events
-from services.billing.credits.restrictions import read_conditions
+from services.billing.credits.restrictions import read_restrictions
 from services.billing.credits.write_offs.amounts import plan_reversals
 from services.billing.credits.write_offs.declines import adjust_declines, find_replacements, lower_decline
 from services.billing.credits.write_offs.entries import IS_DECLINE, book_write_offs, find_written_off
@@ -59,7 +59,7 @@ from services.billing.tables import (
     claim_holds,
     claims,
     conflicting_credits,
-    credit_conditions,
+    credit_restrictions,
     credit_reviews,
     ledger_entries,
     limit_checks,
@@ -138,11 +138,11 @@ _derived: dict[str, ColumnElement[Any]] = {
     "held": IS_HELD,
     "has_claim_hold": HAS_CLAIM_HOLD,
     "review": case((NEEDS_REVIEW, credit_reviews.c.reason), (HAS_CLAIM_HOLD, "claim")),
-    "needs_claim": func.coalesce(credit_conditions.c.needs_claim, false()),
-    "claim_until": credit_conditions.c.claim_until,
-    "is_renewed": func.coalesce(credit_conditions.c.is_renewed, false()),
-    "forfeits": func.coalesce(credit_conditions.c.forfeits, false()),
-    "claimed": case((credit_conditions.c.needs_claim, IS_CLAIMED), else_=false()),
+    "needs_claim": func.coalesce(credit_restrictions.c.needs_claim, false()),
+    "claim_until": credit_restrictions.c.claim_until,
+    "is_renewed": func.coalesce(credit_restrictions.c.is_renewed, false()),
+    "forfeits": func.coalesce(credit_restrictions.c.forfeits, false()),
+    "claimed": case((credit_restrictions.c.needs_claim, IS_CLAIMED), else_=false()),
 }
 _entry_columns: list[ColumnElement[Any]] = [
     _derived[name].label(name) if name in _derived else ledger_entries.c[name]
@@ -152,7 +152,7 @@ _entry_columns: list[ColumnElement[Any]] = [
 _ENTRIES = (
     select(*_entry_columns)
     .outerjoin_from(ledger_entries, limit_checks, CHECK_OF_ENTRY)
-    .outerjoin(credit_conditions, credit_conditions.c.entry == ledger_entries.c.sequence)
+    .outerjoin(credit_restrictions, credit_restrictions.c.entry == ledger_entries.c.sequence)
     .outerjoin(credit_reviews, credit_reviews.c.entry == ledger_entries.c.sequence)
     .outerjoin(claim_holds, claim_holds.c.entry == ledger_entries.c.sequence)
     .outerjoin(write_offs, write_offs.c.entry == ledger_entries.c.sequence)
@@ -244,7 +244,7 @@ class ReceivedCredit(Struct, frozen=True):
 
 
 _Checked = tuple[ReceivedCredit, LimitCheck, dict[str, Any], ReviewReason | None]
-"""A revision to store, with its limit check, its claim and expiry conditions, and why it needs a review."""
+"""A revision to store, with its limit check, its restrictions, and why it needs a review."""
 
 
 def book_credits(
@@ -410,8 +410,9 @@ def _book(
             is_held = check.hold_reason is not None
             to_accounts[account], to_all[currency] = check.granted.account, check.granted.all_accounts
             records.update(dict.fromkeys(keys, content))
-            conditions = keep_deadline(credit, deadlines[credit.subscription], limits.zone, day, one.renewal)
-            values = _entry_values(credit, now) | conditions
+            so_far = deadlines[credit.subscription]
+            restrictions = keep_deadline(credit, so_far, limits.zone, day, one.renewal)
+            values = _entry_values(credit, now) | restrictions
             before = next(iter(compute_balances(of_credit)), None)
             was_declined = credit.credit in replacements or (before and before.decline_reason)
             if (was_declined and credit.amount > 0) or (before and before.review == "declined"):
@@ -420,7 +421,7 @@ def _book(
                 review = review if review == "unpromised" or is_asked else "declined"
             of_credit.append(LedgerEntry(sequence=0, held=is_held, review=review, **values))
             balances += compute_balances(of_credit)
-            new.append((one, check, conditions, review))
+            new.append((one, check, restrictions, review))
             waits_for_release = (is_held or review) and credit.amount > 0 and not balances[-1].is_unclaimed
             results.append("held" if waits_for_release else "booked")
     _store_credits(connection, new, now, day)
@@ -518,7 +519,7 @@ def _find_contradiction(credit: Credit, entries: Sequence[LedgerEntry]) -> str |
     if credit.revision < 1 or (credit.revision == 1 and credit.amount != credit.total):
         return "its revision, amount and total contradict each other"
     try:
-        read_conditions(credit)
+        read_restrictions(credit)
     except ValidationError as error:
         return f"its calculation has conditions that billing cannot read: {error}"
     booked = next((one for one in entries if one.kind == "credit"), None)
@@ -546,7 +547,7 @@ def _entry_values(credit: Credit, now: Instant) -> dict[str, Any]:
 
 
 def _store_credits(connection: Connection, new: Sequence[_Checked], now: Instant, day: date) -> None:
-    """Inserts the ledger entries of new revisions, with their limit checks, conditions and reviews. The order
+    """Inserts new revisions' ledger entries, with their limit checks, restrictions and reviews. The order
     of `new` is kept, because each limit check holds a running total of the day."""
     if not new:
         return
@@ -576,12 +577,12 @@ def _store_credits(connection: Connection, new: Sequence[_Checked], now: Instant
         for (one, check, *_), key in zip(new, keys, strict=True)
     ]
     insert_all(connection, limit_checks, checks)
-    conditions = [
+    restrictions = [
         {"entry": sequences[key], **values}
         for (_, _, values, _), key in zip(new, keys, strict=True)
         if values
     ]
-    insert_all(connection, credit_conditions, conditions)
+    insert_all(connection, credit_restrictions, restrictions)
     reviews = [
         {"entry": sequences[_unique_keys(one.credit)[1]], "reason": why} for one, *_, why in new if why
     ]

@@ -28,8 +28,8 @@ from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.tables import (
     claim_holds,
     claims,
-    credit_conditions,
     credit_events,
+    credit_restrictions,
     credit_reviews,
     credit_transfers,
     ledger_entries,
@@ -187,9 +187,9 @@ def _find_unclaimed(
     c, claim = ledger_entries.c, claims.c
     is_approval = (c.total == event.total) | (event.amount > 0)  # a declined part is not in the event's total
     accepted = select(claim.sequence).filter_by(subscription=event.subscription, credit=event.credit)
-    query = select(credit_conditions.c.claim_until).outerjoin_from(ledger_entries, credit_conditions)
+    query = select(credit_restrictions.c.claim_until).outerjoin_from(ledger_entries, credit_restrictions)
     query = query.where(*_of_credit(event.subscription, event.credit), c.revision == event.revision)
-    query = query if is_waiting else query.where(credit_conditions.c.needs_claim, is_approval)
+    query = query if is_waiting else query.where(credit_restrictions.c.needs_claim, is_approval)
     return connection.execute(query.where(~accepted.where(claim.accepted).exists())).first()
 
 

@@ -1,8 +1,7 @@
-"""Reads the conditions that the terms put on a credit: whether the customer must claim it, and whether it is
-forfeited when the subscription ends.
+"""Reads the restrictions that the terms put on a credit: whether the customer must claim it, and whether it
+is forfeited when the subscription ends.
 
-The SLA service writes the conditions into the credit's calculation, so billing does not look them up in the
-terms.
+The SLA service writes them into the credit's calculation, so billing does not look them up in the terms.
 """
 
 from __future__ import annotations
@@ -26,10 +25,9 @@ class _Calculation(Struct):
     at_end: Literal["owed", "forfeited"] = "owed"
 
 
-def read_conditions(credit: Credit) -> dict[str, Any]:
-    """Returns a revision's conditions as the `LedgerEntry` fields `needs_claim`, `claim_until` and
-    `forfeits`, or an empty dict if it has no conditions. Raises ValidationError if the conditions are
-    malformed."""
+def read_restrictions(credit: Credit) -> dict[str, Any]:
+    """Returns a revision's restrictions as the `LedgerEntry` fields `needs_claim`, `claim_until` and
+    `forfeits`, or an empty dict if it has none. Raises ValidationError if they are malformed."""
     calculation = convert(credit.calculation, _Calculation)
     claim, forfeits = calculation.claim, calculation.at_end == "forfeited"
     if not credit.total or (claim is None and not forfeits):

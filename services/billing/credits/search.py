@@ -21,7 +21,7 @@ from services.billing.credits.sums import (
     sum_open,
 )
 from services.billing.customers.store import has_name
-from services.billing.tables import credit_conditions, ledger_entries, releases, write_offs
+from services.billing.tables import credit_restrictions, ledger_entries, releases, write_offs
 from shared.terms.credit_periods import split_credit_id
 
 _entry, _earlier = ledger_entries.c, ledger_entries.alias().c
@@ -98,7 +98,7 @@ def list_statuses(connection: Connection) -> list[CreditStatus]:
     """Returns the credit statuses that are in use in this installation. "claimable" and "expired" are
     included only if a credit has ever needed a claim, and "written-off" only if a credit was ever written
     off."""
-    needs_claim = select(credit_conditions).where(credit_conditions.c.needs_claim)
+    needs_claim = select(credit_restrictions).where(credit_restrictions.c.needs_claim)
     has_claims, has_write_offs = connection.execute(
         select(needs_claim.exists(), select(write_offs).exists())
     ).one()

@@ -35,7 +35,7 @@ from services.billing.credits.ledger import (
 from services.billing.tables import (
     Among,
     claim_holds,
-    credit_conditions,
+    credit_restrictions,
     credit_reviews,
     imported_credits,
     is_among,
@@ -55,7 +55,7 @@ def sum_open(subscription: ColumnElement[str], credit: ColumnElement[str]) -> Sc
     return select(func.sum(c.amount)).where(*of_credit).scalar_subquery()
 
 
-_condition, _other = credit_conditions.c, ledger_entries.alias("other_entry").c
+_restriction, _other = credit_restrictions.c, ledger_entries.alias("other_entry").c
 _earned = _other.subscription == _entry.subscription, _other.credit == _entry.credit, _other.total != 0
 _last_grant = func.max(_other.revision).filter(_other.amount == _other.total)
 _is_first, _is_last = (
@@ -66,12 +66,12 @@ _to_claim = (
     select(
         *(_entry.subscription, _entry.credit),
         func.min(_entry.currency).label("currency"),
-        case((func.count(_condition.claim_until) == func.count(), func.max(_condition.claim_until))).label(
-            "until"
-        ),
+        case(
+            (func.count(_restriction.claim_until) == func.count(), func.max(_restriction.claim_until))
+        ).label("until"),
     )
-    .join_from(credit_conditions, ledger_entries)
-    .where(_entry.sequence.in_(select(_condition.entry).where(_condition.needs_claim).correlate(None)))
+    .join_from(credit_restrictions, ledger_entries)
+    .where(_entry.sequence.in_(select(_restriction.entry).where(_restriction.needs_claim).correlate(None)))
     .where(~IS_CLAIMED, _is_first | _is_last)
     .group_by(_entry.subscription, _entry.credit)
     .having(func.count().filter(_is_first) == 1, func.count().filter(_is_last) == 1)

@@ -25,7 +25,7 @@ from services.billing.runtime.change_cache import ChangeCache
 from services.billing.subscriptions.store import read_subscription_pages, select_with_event
 from services.billing.tables import (
     Among,
-    credit_conditions,
+    credit_restrictions,
     is_among,
     ledger_entries,
     subscription_events,
@@ -44,7 +44,7 @@ def list_to_write_off(
 ) -> list[str]:
     """Returns the ids of the subscriptions that need a credit written off, or a write-off reversed."""
     c = ledger_entries.c
-    forfeiting = select(credit_conditions.c.entry).where(credit_conditions.c.forfeits)
+    forfeiting = select(credit_restrictions.c.entry).where(credit_restrictions.c.forfeits)
     owners = select(c.subscription).where(c.sequence.in_(forfeiting), is_among(c.subscription, among))
     if ids := set(connection.scalars(owners.distinct())):
         cancelled = select_with_event(SubscriptionCancelled).where(

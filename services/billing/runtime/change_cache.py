@@ -19,7 +19,7 @@ from services.billing.tables import (
     change_log,
     claim_holds,
     claims,
-    credit_conditions,
+    credit_restrictions,
     credit_reviews,
     credit_transfers,
     customers,
@@ -41,7 +41,7 @@ from services.billing.tables import (
 from shared.database.long_lists import MAX_IN_QUERY
 
 _LOGGED = (subscription_events, invoice_starts, invoices, voids, ledger_entries, releases, claims)
-COUNTED = (*_LOGGED, subscriptions, invoice_lines, limit_checks, credit_conditions, write_offs, claim_holds)
+COUNTED = (*_LOGGED, subscriptions, invoice_lines, limit_checks, credit_restrictions, write_offs, claim_holds)
 """The append-only tables whose new rows invalidate the cache. Some have no trigger that writes to
 `change_log`. They need none, because they get rows only in the same transaction as a table that has one."""
 MUTABLE = (import_holds, credit_reviews, customers, credit_transfers, usage_fees, item_settlements)

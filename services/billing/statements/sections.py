@@ -259,7 +259,7 @@ class _Writer:
                 amount=locale.money(format_amount(abs(one.amount)), currency),
             )
             for one in credit.revisions
-            if one.amount  # a revision of 0 only changes conditions, such as the claim deadline
+            if one.amount  # a revision of 0 only changes restrictions, such as the claim deadline
         ]
         return [
             Cell(name, " · ".join(filter(None, (self._name(credit.subscription), how)))),

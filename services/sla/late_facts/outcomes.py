@@ -137,7 +137,7 @@ def month_outcomes(view: SubscriptionView, now: int) -> dict[date, Outcome]:
     down_ms, closed = _downtime_by_month(view, now)
     subscription.months = {month: ClosedMonth(0, NO_FIGURES) for month in closed}
     emitted = update_credits(view, view.window_start, now)
-    # An event has a credit's conditions within its calculation. The subscription keeps them by themselves.
+    # An event has a credit's restrictions within its calculation. The subscription keeps them by themselves.
     granted = {
         f"{subscription.subscription}/{key.cause}/{key.name}": one for key, one in granted_credits(view)
     }

@@ -18,7 +18,7 @@ from shared.web.paging import PageByNumber
 
 _WordedReason = Annotated[Reason, Field(pattern=r"^[^\x00]*\w[^\x00]*$")]
 Revision = tuple[AnyId, AnyId, AnyId, SignedMoney]
-NewConditions = tuple[SignedMoney, bool, date | None, bool]
+NewRestrictions = tuple[SignedMoney, bool, date | None, bool]
 
 
 class CreditQuery(PageByNumber):
@@ -177,10 +177,10 @@ class ProposedRenewals(RequestBody):
 
 class ProposedRevisions(RequestBody):
     revisions: list[Revision] = Field(description="Each with account, credit, currency and amount, in order")
-    conditions: dict[AnyId, NewConditions] = Field(
+    conditions: dict[AnyId, NewRestrictions] = Field(
         default={},
-        description="By the id of a booked credit: its new total, whether that needs a claim, by which day, "
-        "and whether it is forfeited at the end",
+        description="By the id of a booked credit: its new total and its restrictions, which are whether it "
+        "needs a claim, by which day, and whether it is forfeited at the end",
     )
 
 

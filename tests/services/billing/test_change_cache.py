@@ -122,9 +122,9 @@ def further_actions(billing, chance):
 @pytest.mark.parametrize("seed", range(tries(1)))
 def test_after_each_random_step_what_is_kept_equals_a_fresh_reading(billing, kind, http, seed):
     chance, backlog = random.Random(f"{kind}{seed}"), ChangeCache()
-    conditions = [{}, {}, {"claim": {"until": "2026-01-17"}}, {"at_end": "forfeited"}]
+    restrictions = [{}, {}, {"claim": {"until": "2026-01-17"}}, {"at_end": "forfeited"}]
     more, seen = further_actions(billing, chance), []
-    for _ in random_steps(billing, f"{kind}{seed}", 80, 1, more, lambda: chance.choice(conditions)):
+    for _ in random_steps(billing, f"{kind}{seed}", 80, 1, more, lambda: chance.choice(restrictions)):
         now = billing.clock()
         kept = billing.read(read_summaries, RULES, now).by_id, billing.read(read_backlog, RULES, now, backlog)
         assert kept[0] == billing.read(read_summaries, RULES, now, ChangeCache()).by_id

@@ -26,12 +26,12 @@ def comparable(event: Event) -> Event:
     position = {name: value for name, value in event["journal"].items() if name != "digest"}
     kept = {**{name: value for name, value in event.items() if name not in left_out}, "journal": position}
     calculation = event["calculation"] if event.get("total", "0.00") != "0.00" else {}
-    conditions = {
+    restrictions = {
         name: calculation[name]
         for name in ("plan", "claim", "at_end", "uncapped", "target")
         if name in calculation
     }
-    return {**kept, "calculation": conditions} if conditions else kept
+    return {**kept, "calculation": restrictions} if restrictions else kept
 
 
 def without_positions(events: list[Event]) -> list[Event]:

@@ -56,21 +56,21 @@ class Credit:
         rules = self.terms.body.get("credits", {})
         return rules.get("claim") and {"from": "period", **rules["claim"]}, rules.get("at_end", "owed")
 
-    def conditions(self) -> dict[str, Any]:
+    def restrictions(self) -> dict[str, Any]:
         """`plan`, `claim`, `at_end`, `uncapped` and `target` of the calculation, where they apply."""
-        rules, conditions = self.terms.body.get("credits", {}), dict[str, Any]()
+        rules, restrictions = self.terms.body.get("credits", {}), dict[str, Any]()
         if self.terms.plan is not None:
-            conditions["plan"] = self.terms.plan
+            restrictions["plan"] = self.terms.plan
         if rules.get("claim") is not None:
             until = claim_deadline(rules["claim"], self.last_day)
-            conditions["claim"] = {"until": until and until.isoformat()}
+            restrictions["claim"] = {"until": until and until.isoformat()}
         if rules.get("at_end") == "forfeited":
-            conditions["at_end"] = "forfeited"
+            restrictions["at_end"] = "forfeited"
         if self.uncapped:
-            conditions["uncapped"] = money(self.uncapped)
+            restrictions["uncapped"] = money(self.uncapped)
         if self.target:
-            conditions["target"] = self.target
-        return conditions
+            restrictions["target"] = self.target
+        return restrictions
 
 
 @dataclass(frozen=True)

@@ -107,7 +107,7 @@ Plans, quarters, minimum, step and limit
     excluded since the limit's calendar period began, by whatever terms.
 39. The rule `per-day` leaves out outages with a credit of their own, and each date earns at its own rate.
 40. The days for a claim count from the period's last calendar date, or from the date of the instant at
-    which the outage ended. Plan and conditions go with a revision that has a total. Other rules for its
+    which the outage ended. Plan and restrictions go with a revision that has a total. Other rules for its
     claim or its end cause one, with the amount 0.
 41. A late response is late by the time on the clock of the severity that gave the due.
 Caps, late credits, resolution and requests
@@ -410,11 +410,11 @@ class Oracle:
             revision, before, rules_before = granted.get(credit, [0, 0, None])
             total = expected_credits[credit].total if credit in expected_credits else 0
             rules = expected_credits[credit].rules() if total else None
-            conditions = expected_credits[credit].conditions() if total else {}
+            restrictions = expected_credits[credit].restrictions() if total else {}
             until = published = self.claim_until.get(credit, "")
             if rules and is_of_fifth_form(rules[0]):
-                until = max(conditions["claim"]["until"], published)
-                self.claim_until[credit] = conditions["claim"]["until"] = until
+                until = max(restrictions["claim"]["until"], published)
+                self.claim_until[credit] = restrictions["claim"]["until"] = until
             if (total, rules) == (before, rules_before):
                 if until == published:
                     continue
@@ -437,7 +437,7 @@ class Oracle:
                     "total": money(total),
                     "currency": self.history.starts[view.subscription]["currency"],
                     "terms": terms.version,
-                    **({"calculation": conditions} if conditions else {}),
+                    **({"calculation": restrictions} if restrictions else {}),
                 }
             )
         return sorted(emitted, key=lambda event: order[event["credit"]])

@@ -1,5 +1,5 @@
 """Previews the effect of proposed credit revisions, without booking them: which credits the daily limits
-would hold, and how much would become payable under new conditions, such as no longer needing a claim."""
+would hold, and how much would become payable under new restrictions, such as no longer needing a claim."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from services.billing.credits.search import credit_subscription
 from services.billing.tables import EVENT_OUTBOX, ledger_entries, limit_checks
 from shared.calendar import local_date
 from shared.database import Clock, read_transaction
-from shared.requests.billing.credits import NewConditions, ProposedRevisions, Revision
+from shared.requests.billing.credits import NewRestrictions, ProposedRevisions, Revision
 
 
 def limit_preview_routes(engine: Engine, limits: CreditLimits, clock: Clock) -> APIRouter:
@@ -35,7 +35,7 @@ def limit_preview_routes(engine: Engine, limits: CreditLimits, clock: Clock) -> 
         with read_transaction(engine) as connection:
             today = local_date(clock(), limits.zone)
             held = find_held(connection, body.revisions, today, limits) if body.revisions else []
-            revised = list(_apply_conditions(connection, body.conditions))
+            revised = list(_apply_restrictions(connection, body.conditions))
             lowered = {credit for _, credit, _, amount in body.revisions if parse_amount(amount) < 0}
             entries = read_entries(connection, *{credit_subscription(one) for one in lowered})
             balances = compute_balances([one for one in entries if one.credit in lowered])
@@ -63,16 +63,16 @@ def limit_preview_routes(engine: Engine, limits: CreditLimits, clock: Clock) -> 
     return routes
 
 
-def _apply_conditions(
-    connection: Connection, conditions: Mapping[str, NewConditions]
+def _apply_restrictions(
+    connection: Connection, restrictions: Mapping[str, NewRestrictions]
 ) -> Iterator[tuple[CreditBalance, CreditBalance]]:
-    """Returns (current balance, balance after the change) for each booked credit in `conditions`. The change
-    is a simulated revision that sets the credit's total and its claim and forfeit rules."""
-    entries = read_entries(connection, *{credit_subscription(one) for one in conditions})
-    entries = [one for one in entries if one.credit in conditions]
+    """Returns (current balance, balance after the change) for each booked credit in `restrictions`. The
+    change is a simulated revision that sets the credit's total and its claim and forfeit rules."""
+    entries = read_entries(connection, *{credit_subscription(one) for one in restrictions})
+    entries = [one for one in entries if one.credit in restrictions]
     balances, added = compute_balances(entries), []
     for one in balances:
-        text, needs_claim, until, forfeits = conditions[one.credit]
+        text, needs_claim, until, forfeits = restrictions[one.credit]
         total, ids = parse_amount(text), (one.account, one.subscription, one.credit)
         entry = LedgerEntry(
             0, "credit", *ids, Amount(total - one.granted), one.currency, one.booked_at, one.cause, one.period
@@ -92,7 +92,7 @@ def _apply_conditions(
 
 
 def _made_payable(before: CreditBalance, after: CreditBalance) -> int:
-    """Returns by how much (in hundredths) a credit's payable amount rises because of new conditions. The
+    """Returns by how much (in hundredths) a credit's payable amount rises because of new restrictions. The
     amount rises if the credit no longer needs a claim or its write-off is reversed. It falls if the credit
     now needs a claim. Any other change returns 0."""
     reversed_write_off = (

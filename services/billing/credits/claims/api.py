@@ -61,8 +61,8 @@ def claim_routes(engine: Engine, clock: Clock, zone: str, review: bool = False) 
             with read_transaction(engine) as connection:
                 booked = read_deadlines(connection, [one for one, _ in revisions])
             for one, renewal in revisions:
-                conditions = keep_deadline(one, booked[one.subscription], zone, today, renewal)
-                if until := conditions.get("claim_until"):
+                restrictions = keep_deadline(one, booked[one.subscription], zone, today, renewal)
+                if until := restrictions.get("claim_until"):
                     found.append(
                         ProposedDeadline(credit=one.credit, claim_until=until, is_over=until < today)
                     )

@@ -17,9 +17,9 @@ from sqlalchemy import Connection, select
 
 from garant.events import Credit
 from garant.events.codec import decode_ledger_record
-from services.billing.credits.restrictions import read_conditions
+from services.billing.credits.restrictions import read_restrictions
 from services.billing.subscriptions.accepted_terms import accepted_terms
-from services.billing.tables import credit_conditions, ledger_entries
+from services.billing.tables import credit_restrictions, ledger_entries
 from shared.calendar import local_date
 from shared.kafka.cloudevents import CLAIM_UNTIL
 from shared.terms.credit_periods import credit_day, period_dates
@@ -51,8 +51,8 @@ def read_deadlines(connection: Connection, credits: Sequence[Credit]) -> default
     found, c = defaultdict[str, Deadlines](list), ledger_entries.c
     if ids := {one.subscription for one in credits if "claim" in one.calculation}:
         zone = accepted_terms(connection).zone
-        query = select(c.record, c.booked_at, *credit_conditions.c["claim_until", "is_renewed"])
-        query = query.outerjoin_from(ledger_entries, credit_conditions)
+        query = select(c.record, c.booked_at, *credit_restrictions.c["claim_until", "is_renewed"])
+        query = query.outerjoin_from(ledger_entries, credit_restrictions)
         query = query.where(c.subscription.in_(ids), c.kind == "credit")
         for record, at, until, is_renewed in connection.execute(query):
             one = decode_ledger_record(record.encode())
@@ -63,22 +63,22 @@ def read_deadlines(connection: Connection, credits: Sequence[Credit]) -> default
 def keep_deadline(
     credit: Credit, booked: Deadlines, zone: str, today: date = date.max, renewal: date | None = None
 ) -> dict[str, Any]:
-    """Returns the conditions of a revision that is booked `today`, and adds the revision to `booked`. The
+    """Returns the restrictions of a revision that is booked `today`, and adds the revision to `booked`. The
     claim deadline is the latest of these dates:
     - The revision's own deadline, and any deadline that was renewed earlier.
     - For an outage credit, the deadlines of the revisions that covered the same downtime before.
     - `renewal`, if the customer has had no chance to claim the credit yet."""
-    conditions, is_renewed = read_conditions(credit), False
-    if until := conditions.get("claim_until"):
+    restrictions, is_renewed = read_restrictions(credit), False
+    if until := restrictions.get("claim_until"):
         earlier = {one.credit.credit for one in booked if _is_same_credit(credit, one.credit)}
         own = [one for one in booked if one.credit.credit in earlier]
         renewed = [one.until for one in own if one.is_renewed and one.until]
         if renewal and not any(_had_chance(credit, one, own) for one in own):
             renewed.append(renewal)
         kept = (one.until for one in booked if one.until and _replaces(credit, one.credit, zone))
-        conditions["claim_until"], is_renewed = max([until, *kept, *renewed]), bool(renewed)
-    booked.append(BookedRevision(credit, conditions.get("claim_until"), is_renewed, today))
-    return conditions and conditions | {"is_renewed": is_renewed}
+        restrictions["claim_until"], is_renewed = max([until, *kept, *renewed]), bool(renewed)
+    booked.append(BookedRevision(credit, restrictions.get("claim_until"), is_renewed, today))
+    return restrictions and restrictions | {"is_renewed": is_renewed}
 
 
 def _had_chance(new: Credit, earlier: BookedRevision, booked: Deadlines) -> bool:

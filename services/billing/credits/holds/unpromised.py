@@ -40,8 +40,8 @@ def rest_on_built_in_terms(
     the vendor never promised those terms, or has not chosen them yet.
 
     Example: a credit is granted under the built-in terms. The vendor then backdates its own terms, which
-    require a claim. The ledger would still pay without a claim, because it keeps the better conditions of the
-    credit's first revision.
+    require a claim. The ledger would still pay without a claim, because it keeps the milder restrictions of
+    the credit's first revision.
     """
     terms = as_chosen(connection, terms)
     if terms.is_promised(BUILT_IN_VERSION):

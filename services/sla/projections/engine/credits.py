@@ -204,13 +204,13 @@ def _revise_credit(subscription: SubscriptionHistory, key: CreditKey, amount: Cr
     if claim and (claim.within_months is not None or claim.runs_from == "outage"):
         until = max(until, amount.calculation["claim"]["until"])
         amount = replace(amount, calculation=amount.calculation | {"claim": {"until": until}})
-    conditions = claim, amount.rules.at_end == "forfeited", until
+    restrictions = claim, amount.rules.at_end == "forfeited", until
     if difference == 0 and not (
-        before and before.total and conditions != (before.claim, before.is_forfeited, before.claim_until)
+        before and before.total and restrictions != (before.claim, before.is_forfeited, before.claim_until)
     ):
         return None
     revision = before.revision + 1 if before else 1
-    set_by_key(granted, key.entry, GrantedCredit(revision, amount.total, *conditions))
+    set_by_key(granted, key.entry, GrantedCredit(revision, amount.total, *restrictions))
     event = CreditGranted if revision == 1 else CreditAdjusted
     return event(
         subscription.account,

@@ -124,20 +124,20 @@ def downtime_by_date(spans: Iterable[DownSpan], zone: str) -> dict[date, int]:
     return down_ms
 
 
-def credit_conditions(version: TermsVersion, last_day: date) -> dict[str, Any]:
+def settlement_fields(version: TermsVersion, last_day: date) -> dict[str, Any]:
     """Returns the fields of a credit's `calculation` that billing needs in order to settle the credit.
 
     They name the plan, the last date for a claim, and whether the credit is forfeited when the subscription
     ends. The time for a claim runs from `last_day`, on which the credit's period or outage ended.
     """
     rules = version.terms.credits
-    conditions: dict[str, Any] = {} if version.plan is None else {"plan": version.plan}
+    settlement: dict[str, Any] = {} if version.plan is None else {"plan": version.plan}
     if rules.claim is not None:
         until = rules.claim.deadline(last_day)
-        conditions["claim"] = {"until": None if until is None else str(until)}
+        settlement["claim"] = {"until": None if until is None else str(until)}
     if rules.at_end != "owed":
-        conditions["at_end"] = rules.at_end
-    return conditions
+        settlement["at_end"] = rules.at_end
+    return settlement
 
 
 def rate_line(view: SubscriptionView, day: date) -> dict[str, Any]:

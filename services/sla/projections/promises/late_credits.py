@@ -16,8 +16,8 @@ from services.sla.projections.measures.availability import SubscriptionView, mon
 from services.sla.projections.measures.credit_amounts import (
     CreditAmount,
     credit_amount,
-    credit_conditions,
     no_credit,
+    settlement_fields,
 )
 from services.sla.projections.measures.credit_keys import CreditKey, response_key
 from services.sla.projections.measures.fees import by_share, for_each_block
@@ -90,13 +90,13 @@ def _late_credit(
     if rule.every_minutes is not None:
         exact, blocks = for_each_block(exact, late_ms, rule.every_minutes)
         rates |= blocks
-    conditions = credit_conditions(version, end - timedelta(days=1))
+    settlement = settlement_fields(version, end - timedelta(days=1))
     calculation = {
         **fields,
         "late_until": format_instant(until),
         "late_by_ms": late_ms,
         **rates,
-        **conditions,
+        **settlement,
     }
     return credit_amount(exact, version.version, calculation, version.terms.credits)
 

@@ -24,7 +24,7 @@ from services.sla.projections.measures.credit_amounts import (
     by_started_day,
     clip,
     credit_amount,
-    credit_conditions,
+    settlement_fields,
     total_ms,
 )
 from shared import calendar
@@ -148,7 +148,7 @@ def outage_credit(
             "longer_than_ms": rule.longer_than_ms,
             **rates,
             # For an outage that was cut off at a month's end, this date is the first of the next month.
-            **credit_conditions(version, calendar.local_date(ended_at or down_spans[-1][1], view.zone)),
+            **settlement_fields(version, calendar.local_date(ended_at or down_spans[-1][1], view.zone)),
         },
         version.terms.credits,
     )

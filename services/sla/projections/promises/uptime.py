@@ -32,9 +32,9 @@ from services.sla.projections.measures.credit_amounts import (
     by_exact_rule,
     clip,
     credit_amount,
-    credit_conditions,
     downtime_by_date,
     rate_line,
+    settlement_fields,
     subtract,
     total_ms,
 )
@@ -204,11 +204,11 @@ def shortfall_credit(view: SubscriptionView, month: date, shortfall: Shortfall) 
         count = started_days(counted_ms)
         exact = daily_rate(view.subscription, first_day, count)
         rates = {"days": [rate_line(view, first_day)] * count}
-    conditions = credit_conditions(
+    settlement = settlement_fields(
         version, shortfall.claim_from or last_date_of_period(view, month, version.terms.uptime)
     )
     return credit_amount(
-        exact, version.version, {**calculation, **rates, **conditions}, version.terms.credits
+        exact, version.version, {**calculation, **rates, **settlement}, version.terms.credits
     )
 
 

@@ -91,7 +91,7 @@ def test_a_claim_is_no_release_and_only_a_claimed_credit_is_held(billing):
         ({"claim": OVER}, {}, "open"),
     ],
 )
-def test_the_best_conditions_of_the_first_and_the_last_revision_count(
+def test_the_best_restrictions_of_the_first_and_the_last_revision_count(
     billing, http, first, third, status, order
 ):
     revisions = [
@@ -169,9 +169,9 @@ def test_a_claim_that_makes_no_sense_is_refused(billing, claim, error, message):
     assert billing.read(list_claims, "S-1") == []
 
 
-@pytest.mark.parametrize("conditions", [{"claim": {"until": "soon"}}, {"claim": {}}, {"at_end": "halved"}])
-def test_conditions_that_cannot_be_read_are_never_taken_for_none(billing, conditions):
-    assert billing.book(credit("10.00", **conditions)) == "quarantined"
+@pytest.mark.parametrize("restrictions", [{"claim": {"until": "soon"}}, {"claim": {}}, {"at_end": "halved"}])
+def test_restrictions_that_cannot_be_read_are_never_taken_for_none(billing, restrictions):
+    assert billing.book(credit("10.00", **restrictions)) == "quarantined"
 
 
 def test_a_repeated_request_records_one_claim_with_its_author(billing, http):
@@ -286,7 +286,7 @@ def test_a_preview_shows_what_another_plan_makes_payable(billing, http, capsys, 
 
 @ON_BOTH
 @pytest.mark.parametrize("order", [1, -1])
-def test_a_credit_that_was_withdrawn_has_the_conditions_of_its_new_grant(billing, http, order):
+def test_a_credit_that_was_withdrawn_has_the_restrictions_of_its_new_grant(billing, http, order):
     withdrawn = credit("10.00"), credit("-10.00", total="0.00", revision=2)
     for one in (*withdrawn, credit("7.00", revision=3, claim=OVER))[::order]:
         billing.book(one)
@@ -310,7 +310,7 @@ UNDONE = credit("0.00", total="150.00", revision=3, claim=OVER, at_end="forfeite
         ("2026-01-01", "150.00", "deducted"),
     ],
 )
-def test_undoing_a_plan_restores_the_conditions_of_what_is_not_deducted(
+def test_undoing_a_plan_restores_the_restrictions_of_what_is_not_deducted(
     billing, http, invoiced_until, deducted, status
 ):
     billing.start(term="month", price="100.00", starts_on="2025-12-01")

@@ -41,10 +41,10 @@ def state(billing):
     return one.status_on(local_date(billing.clock(), RULES.zone)), one.open, one.declined
 
 
-def revise(billing, total, **conditions):
+def revise(billing, total, **restrictions):
     one = balance(billing)
     amounts = {"amount": format_amount(total - one.granted), "total": format_amount(total)}
-    return billing.book(credit(**amounts, revision=len(one.revisions) + 1, **conditions))
+    return billing.book(credit(**amounts, revision=len(one.revisions) + 1, **restrictions))
 
 
 @ON_BOTH
@@ -223,12 +223,12 @@ def test_a_restored_payment_of_an_increase_does_not_lower_the_decline(billing):
 @pytest.mark.parametrize("seed", range(tries(40)))
 def test_any_history_of_declines_is_verified_listed_and_restored(billing, seed):
     it, chance = Restorable(billing.engine, billing.clock), random.Random(seed)
-    conditions = chance.choice([{}, {"claim": {"until": "2026-01-20"}}])
+    restrictions = chance.choice([{}, {"claim": {"until": "2026-01-20"}}])
     it.dump()
     it.start()
-    it.book(credit("50.00", **conditions))
+    it.book(credit("50.00", **restrictions))
     steps = [
-        *[lambda: revise(it, chance.choice([0, 10_00, 50_00, 80_00]), **conditions), it.decline] * 2,
+        *[lambda: revise(it, chance.choice([0, 10_00, 50_00, 80_00]), **restrictions), it.decline] * 2,
         *(it.reinstate, it.dump),
         lambda: balance(it).claimable and not balance(it).needs_release and it.claim(),
         lambda: it.release(key=str(it.clock())),

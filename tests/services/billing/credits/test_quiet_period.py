@@ -174,16 +174,16 @@ def test_an_invoice_waits_for_the_second_correction(billing, issue, time):
 
 
 @pytest.mark.parametrize(
-    ("conditions", "ends_on", "amounts"),
+    ("restrictions", "ends_on", "amounts"),
     [({}, "2027-01-01", ["-7.00"]), (LOST, None, ["-7.00"]), (LOST, "2027-01-01", ["-500.00", "-7.00"])],
 )
 def test_at_its_latest_time_an_invoice_leaves_a_changed_credit_out_unless_that_would_lose_it(
-    billing, issue, conditions, ends_on, amounts
+    billing, issue, restrictions, ends_on, amounts
 ):
     await_second_year(billing, "01T22:55")
     if ends_on:
         billing.cancel(ends_on)
-    billing.book(credit("500.00", **conditions))
+    billing.book(credit("500.00", **restrictions))
     assert issue(4) == []
     assert deducted(billing, issue(1)) == amounts
 

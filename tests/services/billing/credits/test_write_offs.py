@@ -170,7 +170,7 @@ async def test_a_webhook_is_told_to_remove_its_line_and_never_to_pay_out(billing
         assert call["data"]["text"].startswith("Credit: uptime in Q3\xa02025")
 
 
-def test_a_revision_that_only_lifts_the_conditions_makes_the_credit_owed(billing):
+def test_a_revision_that_only_lifts_the_restrictions_makes_the_credit_owed(billing):
     end_with(billing, "30.00")
     billing.book(credit("5.00", period="2025-10", claim={"until": "2025-11-30"}, **LOST))
     write_off(billing)
@@ -199,7 +199,7 @@ def test_a_document_that_is_reported_after_the_write_off_is_booked_once(billing)
 @ON_BOTH
 def test_in_any_history_the_books_agree_with_the_lists_and_the_events(billing):
     chance, today = random.Random(25), date(2026, 1, 15)
-    conditions = [
+    restrictions = [
         LOST,
         LOST,
         LOST | {"claim": {"until": "2026-01-15"}},
@@ -210,7 +210,7 @@ def test_in_any_history_the_books_agree_with_the_lists_and_the_events(billing):
     for id in ids:
         billing.start(id, term="month", price="20.00", starts_on="2025-10-01")
         billing.cancel("2025-12-01", id)
-        usual = {period: chance.choice(conditions) for period in ("2025-Q3", "2025-10", "2025-11")}
+        usual = {period: chance.choice(restrictions) for period in ("2025-Q3", "2025-10", "2025-11")}
         totals = {period: [0] for period in usual}
         for step in range(10):
             period, action = chance.choice(list(usual)), chance.random()

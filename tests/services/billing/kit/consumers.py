@@ -30,14 +30,14 @@ class Vendor(Restorable):
     def restart(self):
         self.connector = self.system and Upserting(self.system)
 
-    def grant(self, total, period="2025-11", subscription="S-1", **conditions):
+    def grant(self, total, period="2025-11", subscription="S-1", **restrictions):
         """Revises a credit to `total` hundredths."""
         revision, before = self.totals.get((subscription, period), (0, 0))
         if total != before:
             self.totals[subscription, period] = revision + 1, total
             amounts = {"amount": format_amount(total - before), "total": format_amount(total)}
             of_credit = {"revision": revision + 1, "period": period, "subscription": subscription}
-            self.book(credit(**amounts, **of_credit, **conditions))
+            self.book(credit(**amounts, **of_credit, **restrictions))
 
     def work(self, rounds=2, pause=HOUR):
         """Does the rounds of the service."""

@@ -36,7 +36,7 @@ class History:
         self.goodwill, self.paid, self.reports, self.first_day = {}, 0, {}, self.today()
         claim = {"claim": {"until": str(self.today() + timedelta(days=6))}}
         kinds = [{}, {}, claim, {"at_end": "forfeited"}]
-        self.conditions = {id: self.chance.choice(kinds) for id in SUBSCRIPTIONS}
+        self.restrictions = {id: self.chance.choice(kinds) for id in SUBSCRIPTIONS}
         for id in SUBSCRIPTIONS:
             self.vendor.start(id, term="month", price="150.00")
         self.vendor.date_document = cache(self.date_document)
@@ -59,7 +59,7 @@ class History:
         total = chance.choice((0, 0, 100_00, 200_00, 300_00, 700_00))
         end = chance.choice((None, str(self.today()), str(self.today() - timedelta(days=6))))
         actions = [
-            *[lambda: vendor.grant(total, chance.choice(PERIODS), id, **self.conditions[id])] * 5,
+            *[lambda: vendor.grant(total, chance.choice(PERIODS), id, **self.restrictions[id])] * 5,
             *[lambda: vendor.work(*chance.choice(((1, MINUTE), (3, 20 * MINUTE))))] * 5,
             *[self.close_day] * 3,
             *[lambda: vendor.release(credit, key)] * 2,

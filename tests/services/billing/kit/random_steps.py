@@ -26,9 +26,9 @@ def hold(billing, id, imported_on):
         connection.execute(insert(import_holds).values(subscription=id, imported_on=imported_on))
 
 
-def random_steps(billing, seed, steps, every=30, more=(), conditions=dict):
+def random_steps(billing, seed, steps, every=30, more=(), restrictions=dict):
     """Does whatever can be done to subscriptions and credits, and yields after `every` so many steps. `more`
-    are further actions on a subscription, and `conditions` returns those of the next credit."""
+    are further actions on a subscription, and `restrictions` returns those of the next credit."""
     chance, totals = random.Random(seed), {}
 
     def day():
@@ -44,7 +44,7 @@ def random_steps(billing, seed, steps, every=30, more=(), conditions=dict):
         totals[id, period] = revision, total, payer
         amounts = {"amount": format_amount(amount), "total": format_amount(total)}
         billing.book(
-            credit(**amounts, revision=revision, period=period, subscription=id, **payer, **conditions())
+            credit(**amounts, revision=revision, period=period, subscription=id, **payer, **restrictions())
         )
 
     def issue(id):

@@ -34,13 +34,13 @@ def it(billing):
     return it
 
 
-def revise(it, total, period="2025-11", **conditions):
+def revise(it, total, period="2025-11", **restrictions):
     """Books the next revision of a credit, a second from now."""
     it.clock.now += SECOND
     earlier = [one for one in it.read(read_entries, "S-1") if one.kind == "credit" and one.period == period]
     amount = format_amount(total - sum(one.amount for one in earlier))
     revision = {"total": format_amount(total), "revision": len(earlier) + 1, "period": period}
-    return it.book(credit(amount, **revision, **conditions))
+    return it.book(credit(amount, **revision, **restrictions))
 
 
 def read_state(it):
@@ -153,12 +153,12 @@ def claim_if_published(it, id):
 @pytest.mark.parametrize("seed", range(tries(80)))
 def test_any_history_keeps_its_holds_and_its_days(it, seed):
     chance, periods = Random(seed), ["2025-10", "2025-11"]
-    conditions = LOST | chance.choice([{}, {}, {"claim": {"until": "2026-01-25"}}])
+    restrictions = LOST | chance.choice([{}, {}, {"claim": {"until": "2026-01-25"}}])
     it.limits = replace(it.limits, review_claims=chance.random() < 0.3)
     if chance.random() < 0.5:
         it.cancel("2026-01-01")
     steps = [
-        *[lambda id: revise(it, chance.choice([10_00, 30_00, 45_00, 120_00]), id[-7:], **conditions)] * 4,
+        *[lambda id: revise(it, chance.choice([10_00, 30_00, 45_00, 120_00]), id[-7:], **restrictions)] * 4,
         lambda id: it.settle(id, chance.choice(["5.00", "30.00"]), str(it.clock())),
         lambda id: it.release(id, str(it.clock())),
         lambda id: claim_if_published(it, id),

@@ -450,7 +450,7 @@ BY_CLAIM = replace(TERMS.credits, claim=Claim(30))
         ),
     ],
 )
-def test_a_backdated_plan_is_marked_with_the_rights_and_conditions_that_it_changed(base, plan, expected):
+def test_a_backdated_plan_is_marked_with_the_rights_and_restrictions_that_it_changed(base, plan, expected):
     story = finish(begun(replace(TERMS, plans={"other": plan}, **base)), OUTAGE)
     story.at(LATER).record(changed("2026-11-01", plan="other"))
     [fact] = late(story)

@@ -89,8 +89,8 @@ def replay(entries):
     true = projection.history
     for name, subscription in true.subscriptions.items():  # whatever would make a credit's next revision
         for key, granted in granted_credits(SubscriptionView(subscription, {}, true.terms)):
-            conditions = to_builtins(replace(granted, revision=0, total=0)) if granted.total else None
-            results["credit", f"{name}/{key.cause}/{key.name}", "conditions"] = conditions
+            restrictions = to_builtins(replace(granted, revision=0, total=0)) if granted.total else None
+            results["credit", f"{name}/{key.cause}/{key.name}", "restrictions"] = restrictions
     return true, {key: value for key, value in results.items() if value and value != "0.00"}, facts
 
 
@@ -178,7 +178,7 @@ def test_every_result_that_a_late_event_changes_has_a_late_fact():
         "total",
         "met",
         "may_terminate",
-        "conditions",
+        "restrictions",
         "response",
         "resolution",
         "quota_minutes",

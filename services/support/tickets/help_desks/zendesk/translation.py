@@ -104,7 +104,7 @@ def translate_ticket(
 
 def _find_escalation(audits: list[Audit]) -> tuple[int, set[str]]:
     """Returns when (ms) an AI agent escalated the ticket to people (0 if never), and the AI agent's user
-    ids. An escalation is recognised by a change of status from open back to new, which nothing else causes."""
+    ids. An escalation shows as a change of status from open back to new, which nothing else causes."""
     for audit in audits:
         if any((one.previous_value, one.value) == ("open", "new") for one in _changes(audit, "status")):
             before = [one.previous_value for one in _changes(audit, "assignee_id")]

@@ -83,7 +83,7 @@ def test_a_month_can_be_a_twelfth_of_a_yearly_price(fee, term, starts_on, total)
     assert totals(story.emitted) == {NOVEMBER: total}
 
 
-def conditions(story):
+def restrictions(story):
     (credit,) = granted(story.emitted)
     return {name: value for name, value in credit.calculation.items() if name in ("plan", "claim", "at_end")}
 
@@ -91,16 +91,16 @@ def conditions(story):
 def test_a_credit_says_until_when_it_can_be_claimed():
     plan = Plan(credits=CreditTerms(claim=Claim(30), at_end="forfeited"))
     terms = promise(credits=CreditTerms(claim=Claim(None)), plans={"team": plan})
-    assert conditions(run_november(promise(), SIX_HOURS)) == {}
-    assert conditions(run_november(terms, SIX_HOURS)) == {"claim": {"until": None}}
-    assert conditions(run_november(terms, SIX_HOURS, plan="team")) == {
+    assert restrictions(run_november(promise(), SIX_HOURS)) == {}
+    assert restrictions(run_november(terms, SIX_HOURS)) == {"claim": {"until": None}}
+    assert restrictions(run_november(terms, SIX_HOURS, plan="team")) == {
         "plan": "team",
         "claim": {"until": "2026-12-30"},
         "at_end": "forfeited",
     }
 
 
-def test_a_backdated_plan_that_changes_only_the_conditions_revises_the_credit():
+def test_a_backdated_plan_that_changes_only_the_restrictions_revises_the_credit():
     plans = {"automatic": Plan(credits=CreditTerms()), "same": Plan()}
     story = run_november(promise(credits=CreditTerms(claim=Claim(30)), plans=plans), SIX_HOURS)
     assert story.record(changed("2026-11-01", plan="same")) == []
@@ -112,12 +112,12 @@ def test_a_backdated_plan_that_changes_only_the_conditions_revises_the_credit():
 def test_the_time_to_claim_a_month_runs_from_its_end_also_if_the_subscription_ends_earlier():
     terms = promise(credits=CreditTerms(claim=Claim(10)))
     story = run_november(terms, SIX_HOURS, before=[cancelled("2026-11-12")])
-    assert conditions(story) == {"claim": {"until": "2026-12-10"}}
+    assert restrictions(story) == {"claim": {"until": "2026-12-10"}}
 
 
 def test_the_time_to_claim_an_outage_runs_from_its_real_end():
     section = uptime(step_minutes=60)
     story = subscribed(promise(section, outage=OutageTerms(2, Exact()), credits=CreditTerms(claim=Claim(7))))
     story.observe("2026-11-01 00:00", "2026-11-12 00:00", ("2026-11-10 20:30", "2026-11-11 00:20"))
-    assert conditions(story) == {"claim": {"until": "2026-11-18"}}
+    assert restrictions(story) == {"claim": {"until": "2026-11-18"}}
     assert list(totals(story.emitted).values()) == ["12.50"]
