@@ -51,7 +51,7 @@ def clock(at: int = NOW) -> SetClock:
 
 def component(id: str = "api", name: str = "", **fields: Any) -> Component:
     """A component that is up, with nothing in its past but what is given."""
-    usual = {"condition": UptimeStatus.UP, "since": 0, "as_of": NOW, "days": (), "months": (), "outages": ()}
+    usual = {"status": UptimeStatus.UP, "since": 0, "as_of": NOW, "days": (), "months": (), "outages": ()}
     return Component(id=id, name=same(name or id.upper()), description=same(""), **{**usual, **fields})
 
 
