@@ -62,10 +62,10 @@ def word_promise(cause: str, terms: Terms, language: Language) -> tuple[str, str
     if (section := sections.get(f"{cause}_credit")) is None:
         return "", ""
     payment = sections["credits"].blocks if "credits" in sections else ()
-    conditions = ("claim", "at_end") if terms.credits.at_end == "forfeited" else ("claim",)
+    restrictions = ("claim", "at_end") if terms.credits.at_end == "forfeited" else ("claim",)
     promise = (one for one in section.blocks if one is section.blocks[0] or one.key == "rest_of_year")
     return " ".join(map(_as_sentences, promise)), " ".join(
-        _as_sentences(one) for one in payment if one.key in conditions
+        _as_sentences(one) for one in payment if one.key in restrictions
     )
 
 

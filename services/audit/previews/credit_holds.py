@@ -39,12 +39,12 @@ def mark_held(billing: ServiceClient, preview: CreditPreview) -> CreditPreview:
         [each.account, each.credit, each.currency, format_amount(each.amount)] for each in preview.revisions
     ]
     booked = {one.credit for one in preview.revisions if one.revision > 1}
-    conditions = {
+    restrictions = {
         one.credit: [format_amount(one.after), one.needs_claim, one.claim_until, one.forfeits]
         for one in preview.changes
         if one.credit in booked and one.after
     }
-    body = {"revisions": revisions} | ({"conditions": conditions} if conditions else {})
+    body = {"revisions": revisions} | ({"conditions": restrictions} if restrictions else {})
     try:
         answer = billing.call(PREVIEW_LIMITS, body=body) if revisions else PREVIEW_LIMITS.read({"held": []})
     except OperatorError:

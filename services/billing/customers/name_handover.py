@@ -12,7 +12,7 @@ from sqlalchemy import Engine
 from garant.client.support.notifications import PUT_CUSTOMER_NAMES
 from services.billing.customers.store import list_names
 from shared.database import read_transaction
-from shared.database.handover import keep_handing_over
+from shared.database.peer_queue import run_peer_queue
 from shared.database.queues import rest_until_work
 from shared.web.peer_client import PeerClient, Refusal
 
@@ -42,7 +42,7 @@ async def hand_over_names(engine: Engine, support: PeerClient, beat: Callable[[]
             sent, sent_at = names, monotonic()
         await asyncio.sleep(_PAUSE_S)  # otherwise a busy service would read all names after every write
 
-    await keep_handing_over("billing.names", send, beat, rest_until_work(engine, _CHECK_EVERY_S), _PAUSE_S)
+    await run_peer_queue("billing.names", send, beat, rest_until_work(engine, _CHECK_EVERY_S), _PAUSE_S)
 
 
 def _read_names(engine: Engine) -> list[tuple[str, str]]:

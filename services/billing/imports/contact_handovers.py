@@ -21,7 +21,7 @@ from garant.time import SECOND
 from services.billing.imports.plan_rows import ImportPlan
 from services.billing.tables import contact_handovers
 from shared.database import Clock, read_transaction, write_transaction
-from shared.database.handover import keep_handing_over
+from shared.database.peer_queue import run_peer_queue
 from shared.database.queues import is_not_set_aside, setting_aside
 from shared.web.peer_client import PeerClient, Refusal
 
@@ -71,7 +71,7 @@ async def hand_over_contacts(
     """Sends the support service the queued contacts that an importing client left behind. Runs until it is
     cancelled or the database fails. Several instances may run at once: support adds a contact only once."""
     send = partial(hand_over_next, engine, support, clock)
-    await keep_handing_over(_QUEUE, send, beat, lambda: asyncio.sleep(_CHECK_EVERY_S))
+    await run_peer_queue(_QUEUE, send, beat, lambda: asyncio.sleep(_CHECK_EVERY_S))
 
 
 async def hand_over_next(engine: Engine, support: PeerClient, clock: Clock) -> bool:

@@ -9,7 +9,7 @@ from contextlib import suppress
 from garant.client.support.inbox import LIST_QUARANTINED_ACCOUNTS, QuarantinedAccount
 from garant.client.support.staff_alerts import MAX_LISTED, EmailsQuarantined
 from garant.time import HOUR
-from services.status.page.subscribers.bookmarks import Checkpoints, Finding, Reached, checkpoint_of
+from services.status.page.subscribers.bookmarks import Bookmarks, Finding, Reached, bookmark_of
 from shared.web.peer_client import PeerAway, PeerClient
 
 _ASK_EVERY_S = 30.0
@@ -29,13 +29,13 @@ class QuarantineWatch:
                 answer = await support.call(LIST_QUARANTINED_ACCOUNTS)
                 self.waiting = answer if isinstance(answer, list) else []
 
-    def find_alerts(self, now: int, checkpoints: Checkpoints) -> Iterator[Finding]:
+    def find_alerts(self, now: int, bookmarks: Bookmarks) -> Iterator[Finding]:
         """Yields one finding for the accounts with newly quarantined emails. Anybody can forge a contact's
         address, so an account is reported at most once an hour."""
         due = [
             one
             for one in self.waiting
-            if checkpoint_of(checkpoints, "quarantine", one.account, Reached(0)).at < min(one.at, now - HOUR)
+            if bookmark_of(bookmarks, "quarantine", one.account, Reached(0)).at < min(one.at, now - HOUR)
         ]
         if due:
             reached = {("quarantine", one.account): Reached(max(now, one.at)) for one in due}
