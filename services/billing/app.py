@@ -28,13 +28,13 @@ from services.billing.credits.api.limit_preview import limit_preview_routes
 from services.billing.credits.holds.terms_choice import TermsChoice, keep_terms_if_paid
 from services.billing.credits.holds.unconfirmed import OutageCheck
 from services.billing.credits.roll_forward.api import roll_forward_routes
-from services.billing.customers.name_handover import hand_over_names
 from services.billing.customers.parties import InvoicingRules
 from services.billing.customers.seller.issuer_times import note_issuer
 from services.billing.customers.seller.jobs import IbanWatch
 from services.billing.customers.seller.store import with_chosen_issuer
+from services.billing.customers.send_names import keep_sending_names
 from services.billing.gauges import update_ledger_gauges, update_outbox_gauges
-from services.billing.imports.contact_handovers import hand_over_contacts
+from services.billing.imports.contact_queue import keep_sending_contacts
 from services.billing.invoices.credit_notes import issue_credit_notes
 from services.billing.invoices.emails import send_invoice_emails
 from services.billing.invoices.issue import issue_due_invoices
@@ -231,8 +231,8 @@ async def _run(
         "unconfirmed credits": lift_holds(),
         "terms": terms.run(),
         "terms choice": choice.follow(partial(heartbeat.beat, "terms choice")),
-        "contacts": hand_over_contacts(engine, support, clock, partial(heartbeat.beat, "contacts")),
-        "names": hand_over_names(engine, support, partial(heartbeat.beat, "names")),
+        "contacts": keep_sending_contacts(engine, support, clock, partial(heartbeat.beat, "contacts")),
+        "names": keep_sending_names(engine, support, partial(heartbeat.beat, "names")),
         "invoices": _issue_invoices(rules, gate, engine, clock, partial(heartbeat.beat, "invoices")),
         "customer emails": send_customer_emails(
             engine, current, sources, gate, clock, partial(heartbeat.beat, "customer emails")

@@ -26,7 +26,7 @@ from garant.client.billing.imports import (
 from garant.client.billing.subscriptions import QuotaMismatchResponse
 from garant.events.codec import encode
 from services.billing.customers.parties import InvoicingRules
-from services.billing.imports.contact_handovers import finish_handover, list_contacts, queue_handover
+from services.billing.imports.contact_queue import list_contacts, queue_contacts, remove_queued
 from services.billing.imports.plan_rows import ImportPlan, plan_import
 from services.billing.imports.preview_documents import preview_import
 from services.billing.imports.quota_check import check_quota
@@ -81,13 +81,13 @@ def import_routes(engine: Engine, rules: InvoicingRules, clock: Clock, partition
         with write_transaction(engine) as connection:
             plan = import_rows(connection, body.rows, local_date(clock(), rules.zone), clock, partitions)
             contacts = list_contacts(plan)
-            handover = queue_handover(connection, contacts, clock) if contacts else None
+            handover = queue_contacts(connection, contacts, clock) if contacts else None
         return {"rows": describe_rows(plan), "handover": handover, "contacts": contacts}
 
     @routes.delete("/contact-handovers/{handover}", status_code=204)
     def finish(handover: AnyId) -> Response:
         """Confirms that support has received an import's contacts. Otherwise billing sends them itself."""
-        finish_handover(engine, handover)
+        remove_queued(engine, handover)
         return Response(status_code=204)
 
     @routes.get("/import-settings")

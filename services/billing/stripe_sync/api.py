@@ -11,7 +11,7 @@ from sqlalchemy import Engine, delete, insert, select, update
 from garant.client.billing.stripe_sync import PendingSubscription, StripeProduct, StripeSync
 from garant.errors import Conflict, InvalidRequest, NotFound
 from garant.events.codec import encode
-from services.billing.imports.contact_handovers import list_contacts
+from services.billing.imports.contact_queue import list_contacts
 from services.billing.imports.plan_rows import ImportPlan
 from services.billing.stripe_sync.apply import plan_pending
 from services.billing.stripe_sync.store import (

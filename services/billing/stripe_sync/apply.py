@@ -15,7 +15,7 @@ from sqlalchemy import Connection, Row, select, update
 from garant.client.billing.customers import Customer
 from garant.time import SECOND
 from services.billing.imports.billing_details import list_reasons
-from services.billing.imports.contact_handovers import list_contacts, queue_handover
+from services.billing.imports.contact_queue import list_contacts, queue_contacts
 from services.billing.imports.plan_rows import ImportPlan
 from services.billing.imports.row_plan import RowPlan
 from services.billing.imports.store import store_import
@@ -45,7 +45,7 @@ def apply_next(connection: Connection, zone: str, clock: Clock, partitions: int 
     plan = plan_pending(connection, rows, zone, today)
     store_import(connection, plan, today, clock, partitions)
     if contacts := list_contacts(plan):
-        queue_handover(connection, contacts, clock)
+        queue_contacts(connection, contacts, clock)
     by_problem = defaultdict(list)
     for one in plan.results:
         by_problem[one.problems[0].values["kind"] if one.problems else None].append(one.subscription)

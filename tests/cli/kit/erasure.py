@@ -14,7 +14,7 @@ from sqlalchemy import Engine, insert, select, update
 from garant.client import BILLING
 from services.billing import tables as billing_tables
 from services.billing.api import build_api as build_billing_api
-from services.billing.imports.contact_handovers import queue_handover
+from services.billing.imports.contact_queue import queue_contacts
 from services.status import tables as status_tables
 from services.status.api import build_api as build_status_api
 from services.status.page.content.config import load
@@ -70,7 +70,7 @@ def engines(request: pytest.FixtureRequest, tmp_path: Path, clean_environment: o
             with write_transaction(status) as connection:
                 request_subscription(connection, address, "de", None, lambda _: {}, Limits(), CLOCK)
             with write_transaction(billing) as connection:
-                queue_handover(connection, [{"account": f"A-{number}", "address": address}], CLOCK)
+                queue_contacts(connection, [{"account": f"A-{number}", "address": address}], CLOCK)
                 email = {"number": str(number), "recipient": address, "queued_at": 1}
                 connection.execute(insert(billing_tables.invoice_emails).values(email))
             with write_transaction(support) as connection:

@@ -10,7 +10,7 @@ import pytest
 
 from garant.client import BILLING, SUPPORT, RequestRefused, ServiceAway, ServiceClient
 from garant.time import MINUTE
-from services.billing.imports.contact_handovers import hand_over_next, queue_handover
+from services.billing.imports.contact_queue import queue_contacts, send_oldest
 from services.billing.restore.invoices import hold_subscription
 from services.billing.tables import contact_handovers
 from shared.database import write_transaction
@@ -228,7 +228,7 @@ def test_nothing_is_applied_while_a_service_is_away(vendor, away):
 
 
 def test_a_batch_that_fails_in_billing_leaves_nothing(vendor, monkeypatch):
-    monkeypatch.setattr("services.billing.imports.api.queue_handover", lambda *_: 1 / 0)
+    monkeypatch.setattr("services.billing.imports.api.queue_contacts", lambda *_: 1 / 0)
     with pytest.raises(RequestRefused):
         vendor.apply(*WITH_CONTACTS)
     assert (subscriptions(), BILLING.get("/customers"), contacts()) == ({}, [], [])
@@ -251,15 +251,15 @@ async def test_billing_completes_rows_whose_contacts_did_not_reach_support(vendo
     assert (list(subscriptions()), contacts()) == (["S-1"], [])
     billing, support = vendor.billing, PeerClient(SUPPORT.url, lambda: TOKEN, "GARANT_BILLING_SUPPORT")
     billing.clock.now += MINUTE
-    assert await hand_over_next(billing.engine, support, billing.clock)
-    assert not await hand_over_next(billing.engine, support, billing.clock)
+    assert await send_oldest(billing.engine, support, billing.clock)
+    assert not await send_oldest(billing.engine, support, billing.clock)
     assert contacts() == [("A-1", "", "it@muster.example"), ("A-1", "Eva Muster", "eva@muster.example")]
 
 
 async def test_billing_keeps_no_contacts_that_support_has(vendor):
     vendor.apply(*WITH_CONTACTS)
     vendor.billing.clock.now += MINUTE
-    assert not await hand_over_next(vendor.billing.engine, None, vendor.billing.clock)
+    assert not await send_oldest(vendor.billing.engine, None, vendor.billing.clock)
 
 
 def test_an_account_that_fills_several_batches_has_its_address_in_each(vendor, monkeypatch):
@@ -291,9 +291,9 @@ async def test_contacts_that_fail_unexpectedly_are_kept_and_hold_up_no_others(ve
     billing, support = vendor.billing, PeerClient(SUPPORT.url, lambda: TOKEN, "GARANT_BILLING_SUPPORT")
     with billing.engine.begin() as connection:
         connection.execute(contact_handovers.insert().values(handover="bad", contacts="{", queued_at=0))
-        queue_handover(connection, [], billing.clock)
+        queue_contacts(connection, [], billing.clock)
     billing.clock.now += MINUTE
-    while await hand_over_next(billing.engine, support, billing.clock):
+    while await send_oldest(billing.engine, support, billing.clock):
         pass
     with billing.engine.connect() as connection:
         assert [row.handover for row in connection.execute(contact_handovers.select())] == ["bad"]

@@ -24,7 +24,7 @@ _REPEAT_S = 3_600.0
 """Seconds after which unchanged names are sent again, because support's database may have been replaced."""
 
 
-async def hand_over_names(engine: Engine, support: PeerClient, beat: Callable[[], None]) -> None:
+async def keep_sending_names(engine: Engine, support: PeerClient, beat: Callable[[], None]) -> None:
     """Sends all customer names to support after each change, until cancelled or the database fails."""
     sent: list[tuple[str, str]] | None = None
     sent_at = 0.0

@@ -50,7 +50,7 @@ def _known_language(language: str) -> str:
     return language[:2] if language[:2] in LANGUAGES else "en"
 
 
-def queue_handover(connection: Connection, contacts: list[dict[str, str]], clock: Clock) -> str:
+def queue_contacts(connection: Connection, contacts: list[dict[str, str]], clock: Clock) -> str:
     """Queues the contacts for the support service, and returns the id of this handover."""
     id = secrets.token_hex(16)
     connection.execute(
@@ -59,22 +59,22 @@ def queue_handover(connection: Connection, contacts: list[dict[str, str]], clock
     return id
 
 
-def finish_handover(engine: Engine, id: str) -> None:
+def remove_queued(engine: Engine, id: str) -> None:
     """Deletes the queued contacts of the handover `id`, once the support service has them."""
     with write_transaction(engine) as connection:
         connection.execute(delete(contact_handovers).where(contact_handovers.c.handover == id))
 
 
-async def hand_over_contacts(
+async def keep_sending_contacts(
     engine: Engine, support: PeerClient, clock: Clock, beat: Callable[[], None]
 ) -> None:
     """Sends the support service the queued contacts that an importing client left behind. Runs until it is
     cancelled or the database fails. Several instances may run at once: support adds a contact only once."""
-    send = partial(hand_over_next, engine, support, clock)
+    send = partial(send_oldest, engine, support, clock)
     await run_peer_queue(_QUEUE, send, beat, lambda: asyncio.sleep(_CHECK_EVERY_S))
 
 
-async def hand_over_next(engine: Engine, support: PeerClient, clock: Clock) -> bool:
+async def send_oldest(engine: Engine, support: PeerClient, clock: Clock) -> bool:
     """Sends support the oldest contacts that an importing client left behind. Returns False if there are
     none. Raises PeerAway if support is unreachable."""
     left = await asyncio.to_thread(_read_oldest, engine, clock() - _LEFT_TO_CALLER_MS)
@@ -84,7 +84,7 @@ async def hand_over_next(engine: Engine, support: PeerClient, clock: Clock) -> b
         answer = await support.call(IMPORT_CONTACTS, body={"contacts": json.loads(left.contacts)})
         if isinstance(answer, Refusal) or any(one.outcome == "taken" for one in answer.contacts):
             log.error("billing.contacts.refused", advice="import the file again to see which")
-        await asyncio.to_thread(finish_handover, engine, left.handover)
+        await asyncio.to_thread(remove_queued, engine, left.handover)
     return True
 
 

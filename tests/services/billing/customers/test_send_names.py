@@ -3,7 +3,7 @@
 import asyncio
 
 from garant.client.billing.customers import Customer
-from services.billing.customers import name_handover
+from services.billing.customers import send_names
 from services.billing.customers.store import delete_customer, put_customer
 from services.support.notifications.customer_names import read_customer_names
 from shared.database import wall_clock, write_transaction
@@ -14,8 +14,8 @@ from tests.services.support.kit.basics import TOKEN, serve_api, support_database
 
 
 async def test_support_follows_the_names(tmp_path, monkeypatch):
-    monkeypatch.setattr(name_handover, "_PAUSE_S", 0.01)
-    monkeypatch.setattr(name_handover, "_NAMES_PER_PAGE", 2)
+    monkeypatch.setattr(send_names, "_PAUSE_S", 0.01)
+    monkeypatch.setattr(send_names, "_NAMES_PER_PAGE", 2)
     names = {"A-1": "Acme SA", "B-1": "Bolt AG", "C-1": "Zoé Rochat"}
     with (
         billing_database("sqlite", tmp_path) as billing,
@@ -31,7 +31,7 @@ async def test_support_follows_the_names(tmp_path, monkeypatch):
             for account, name in names.items():
                 put_customer(connection, account, Customer(name=name), wall_clock)
         client = PeerClient(url, lambda: TOKEN, "X")
-        task = asyncio.create_task(name_handover.hand_over_names(billing, client, lambda: None))
+        task = asyncio.create_task(send_names.keep_sending_names(billing, client, lambda: None))
         try:
             await asyncio.to_thread(eventually, is_copied)
             with write_transaction(billing) as connection:
