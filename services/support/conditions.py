@@ -25,6 +25,7 @@ from services.support.settings import SupportSettings
 from services.support.tables import backup_failures, counters, messages, outgoing_emails, staff, tickets
 from services.support.tickets.help_desks.organizations import count_unmatched
 from services.support.tickets.help_desks.polling import list_polls
+from services.support.tickets.inbox.store import list_quarantined_accounts
 from services.support.tickets.inbox.watch_mailbox import mailbox_problems
 from services.support.tickets.worklist import read_undelivered
 from shared.conditions.declarations import Finding
@@ -102,6 +103,11 @@ def _find_in_email(
     ):
         if (waited_ms := now - (connection.scalar(since) or now)) > most_ms:
             yield name, ConditionCase(value=waited_ms / SECOND)
+    # These cases are pending because they cause a prompt alert of their own. A later email raises the stage.
+    for one in list_quarantined_accounts(connection, now - DAY):
+        waited_s = (now - one.at) / SECOND
+        case = ConditionCase(subject=one.account, value=waited_s, stage=one.at, is_pending=True)
+        yield "emails_quarantined", case
     recipients = list_alert_recipients(connection, settings)
     if failing := sum(not receives_alerts(connection, address, now) for address in recipients):
         yield "alerts_undelivered", ConditionCase(value=failing, stage=failing)

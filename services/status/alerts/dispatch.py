@@ -19,6 +19,7 @@ from sqlalchemy import Engine
 
 from garant.client import BILLING, RequestRefused
 from garant.client.billing.portal import GET_OWN_ACCOUNT
+from garant.client.conditions import ActiveCondition
 from garant.client.support.staff_alerts import AlertSubject, StaffAlert
 from garant.client.tokens import TokenMissing
 from garant.errors import Unavailable
@@ -28,7 +29,7 @@ from services.audit.replay.replica import JournalReplica
 from services.status.alerts.budget_alerts import BudgetWatch
 from services.status.alerts.dependents import find_dependents
 from services.status.alerts.outage_alerts import find_outage_alerts
-from services.status.alerts.quarantine_alerts import QuarantineWatch
+from services.status.alerts.quarantine_alerts import find_quarantine_alerts
 from services.status.alerts.recent_outages import TargetOutages, find_recent_outages
 from services.status.alerts.store import queue_alert
 from services.status.alerts.target_alerts import find_target_alerts
@@ -74,12 +75,13 @@ class AlertDispatcher:
         console_url: str,
         clock: Clock,
         read_spans: Callable[[], Sequence[ReportedSpan]] = list,
+        read_conditions: Callable[[], Sequence[ActiveCondition]] = list,
     ) -> None:
         self._engine, self._projection, self._clock = engine, projection, clock
         self._replica, self._budgets, self._console_url = replica, budgets, console_url
         self._budget_watch = BudgetWatch(replica, budgets)
         self._termination_watch, self._read_spans = TerminationWatch(replica), read_spans
-        self.quarantine = QuarantineWatch()
+        self._read_conditions = read_conditions
         self._bookmarks: Bookmarks = {}
         self._searches: dict[str, asyncio.Task[None]] = {}
 
@@ -121,7 +123,7 @@ class AlertDispatcher:
         finders: dict[str, _Finder] = {
             "target": partial(find_target_alerts, targets, dependents, now),
             "ticket": partial(find_ticket_alerts, tickets, self._replica, now),
-            "quarantine": partial(self.quarantine.find_alerts, now),
+            "quarantine": partial(find_quarantine_alerts, self._read_conditions(), now),
             "budget": partial(self._budget_watch.find_alerts, targets, now),
             "outage": partial(find_outage_alerts, targets, self._budgets, now),
             "termination": partial(self._termination_watch.find_alerts, now),

@@ -17,15 +17,6 @@ def wire_alerts(process: Process, page: Page, registry: Registry, audit: Audit) 
     """Adds the alerts' routes and tasks to the process. Returns the watch of this service's conditions."""
     settings, engine, support, clock = process.settings, process.engine, process.support, process.clock
     projection, monitors, tasks = page.projection, registry.monitors, process.tasks
-    alerts = AlertDispatcher(
-        engine,
-        projection,
-        audit.replica,
-        audit.budgets,
-        settings.console_url,
-        clock,
-        monitors.spans_until_now,
-    )
     rounds = ConditionRounds(
         settings,
         engine,
@@ -37,11 +28,20 @@ def wire_alerts(process: Process, page: Page, registry: Registry, audit: Audit) 
         page.problems,
         clock,
     )
+    alerts = AlertDispatcher(
+        engine,
+        projection,
+        audit.replica,
+        audit.budgets,
+        settings.console_url,
+        clock,
+        monitors.spans_until_now,
+        lambda: rounds.found,
+    )
     process.routes.append(
         alert_routes(engine, lambda: projection.state.terms.zone, settings.console_url, clock, support)
     )
     tasks.add_with_database("alerts", alerts.run, page.is_up_to_date, settings.gather_s, is_side_task=True)
     tasks.add_with_database("alert emails", deliver_alerts, engine, support, clock, is_side_task=True)
     tasks.add_with_database("conditions", rounds.run, is_side_task=True)
-    tasks.add_side_task("quarantine", alerts.quarantine.run, support)
     return rounds.watch

@@ -41,7 +41,7 @@ _FIRST_ROUND_S = 15.0
 class ConditionRounds:
     """Periodically collects the conditions (operational problems) of all services. `ready` is this service's
     readiness check. `watch` holds this service's own conditions, and also those of processes that no other
-    service polls, such as agents."""
+    service polls, such as agents. `found` has all conditions of the latest round."""
 
     def __init__(
         self,
@@ -59,6 +59,7 @@ class ConditionRounds:
         self._projection, self._results, self._ready = projection, results, ready
         self._locations, self._monitors = locations, monitors
         self._heartbeat_problem, self._was_unheard = "", False
+        self.found: Sequence[ActiveCondition] = ()
         self.watch = ConditionWatch("status", metrics.REGISTRY, ready, self._find, clock)
 
     async def run(self, beat: Callable[[], None]) -> None:
@@ -81,7 +82,7 @@ class ConditionRounds:
             others = [one for one in others if one[0] != "receiver"]
         sent = list_agents_conditions(self._projection.state, self._locations, self._clock())
         self.watch.passed_on = await asyncio.to_thread(collect_conditions, others, sent)
-        found = await asyncio.to_thread(collect_conditions, services, await self.watch.read())
+        self.found = found = await asyncio.to_thread(collect_conditions, services, await self.watch.read())
         holding = drop_pending(found)
         metrics.CONDITIONS.clear()
         for one in holding:

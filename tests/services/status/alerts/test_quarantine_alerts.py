@@ -1,18 +1,14 @@
 """Staff hear of a contact's email in quarantine, but not what it says."""
 
-import asyncio
-
 from fastapi import FastAPI
 from fastapi.testclient import TestClient
 
-from services.status.alerts import quarantine_alerts
 from services.status.alerts.api import alert_routes
 from services.support.tickets.inbox.store import list_quarantined_accounts
 from shared.alerts.kinds import ALERT_KINDS
+from shared.conditions.collect import collect_conditions, drop_pending
 from shared.database import read_transaction
-from shared.web.peer_client import PeerClient
 from tests.kit.databases import SetClock
-from tests.kit.waiting import eventually
 from tests.services.status.kit.alert_emails import add, bodies, emails, submit, support
 from tests.services.status.kit.alerting import AlertingStatus
 from tests.services.support.kit import basics as desk
@@ -20,14 +16,7 @@ from tests.services.support.kit import basics as desk
 __all__ = ["support"]
 
 
-async def ask_support(watch, url):
-    task = asyncio.create_task(watch.run(PeerClient(url, lambda: desk.TOKEN, "X")))
-    await asyncio.to_thread(eventually, lambda: watch.waiting)
-    task.cancel()
-
-
-def test_people_are_alerted_once_an_hour_and_json_webhooks_never(engine, support, monkeypatch):
-    monkeypatch.setattr(quarantine_alerts, "_ASK_EVERY_S", 0.02)
+def test_people_are_alerted_once_an_hour_and_json_webhooks_never(engine, support):
     program, chat = add(engine, alerts=ALERT_KINDS), add(engine, alerts=("ticket",), format="slack")
     here, inbox = AlertingStatus(engine), desk.Inbox(support, SetClock())
     desk.add_customers(support, inbox.clock)
@@ -47,9 +36,15 @@ def test_people_are_alerted_once_an_hour_and_json_webhooks_never(engine, support
         for sender, titles in ((desk.ANNA.replace("@", "+bait@"), [title]), (desk.ANNA, [])):
             receive(sender)
             here.start()
-            asyncio.run(ask_support(here.instance.dispatcher.quarantine, url))
+            here.conditions = collect_conditions([("support", url)])
             assert here.titles() == titles
+        assert "emails_quarantined" not in {one.name for one in drop_pending(here.conditions)}
+        assert "bait" not in str(here.conditions).lower()
         assert (here.titles(60), here.titles(120)) == ([title], [])
+        here.wait(120)  # the general condition begins after four hours, and is no news about a customer
+        here.conditions = collect_conditions([("support", url)])
+        assert "emails_quarantined" in {one.name for one in drop_pending(here.conditions)}
+        assert here.titles() == []
         assert submit(here, url) == [("queued", "")] * 2
     assert (len(bodies(engine, chat)), bodies(engine, program)) == (2, [])
     assert "bait" not in f"{emails(support)[0]} {bodies(engine, chat)}".lower()

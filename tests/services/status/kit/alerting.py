@@ -33,7 +33,8 @@ class Instance:
         self.projection = PageProjection(page_config({"www": ["www"]}), installation.now, SILENT_AFTER, state)
         self.budgets, self.replica.problem, self._applied = BudgetBook(self.replica), None, 0
         self.dispatcher = AlertDispatcher(
-            installation.engine, self.projection, self.replica, self.budgets, CONSOLE, installation.clock
+            *(installation.engine, self.projection, self.replica, self.budgets, CONSOLE, installation.clock),
+            read_conditions=lambda: installation.conditions,
         )
         self.dispatcher.start()
 
@@ -60,7 +61,7 @@ class AlertingStatus:
     def __init__(self, engine, *before, targets=("app",), is_started=True):
         self.engine, self.now, self.targets = engine, int(instant("2026-11-01 00:00")), targets
         self.changes, self.journal, self._unjournaled, self._seen = [], [], [], set()
-        self.is_sla_away, self.instance = False, None
+        self.is_sla_away, self.instance, self.conditions = False, None, []
         self.publish(*before)
         self.up(*targets)
         self.now = int(instant("2026-11-10 12:00"))
