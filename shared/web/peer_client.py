@@ -5,9 +5,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
-from urllib.parse import urlencode
 
-from garant.client import send_request
+from garant.client import add_query, send_request
 from garant.client.endpoint import Endpoint
 from garant.client.support.deliveries import MOST_KEYS, SEARCH_DELIVERIES, Delivery
 from garant.client.tokens import TokenMissing
@@ -44,8 +43,7 @@ class PeerClient:
         self, endpoint: Endpoint[T], /, *ids: str, body: object = None, **query: object
     ) -> T | Refusal:
         """Calls `endpoint` with `ids` in its path. Returns its answer or a Refusal. Raises PeerAway."""
-        path = endpoint.path_to(*ids) + (f"?{urlencode(query, doseq=True)}" if query else "")
-        status, answer = await self.request(endpoint.method, path, body)
+        status, answer = await self.request(endpoint.method, add_query(endpoint.path_to(*ids), query), body)
         if status not in REFUSED:
             return endpoint.read(answer)
         try:
@@ -60,9 +58,9 @@ class PeerClient:
 
         return await asyncio.to_thread(self._send, method, path, body, _TIMEOUT_S)
 
-    def get[T](self, endpoint: Endpoint[T], timeout_s: float) -> T:
-        """Calls a GET endpoint without parameters, and blocks until it answers. Raises PeerAway."""
-        return endpoint.read(self._send("GET", endpoint.path, None, timeout_s)[1])
+    def get[T](self, endpoint: Endpoint[T], timeout_s: float, **query: object) -> T:
+        """Calls a GET endpoint without ids in its path, and blocks until it answers. Raises PeerAway."""
+        return endpoint.read(self._send("GET", add_query(endpoint.path, query), None, timeout_s)[1])
 
     def _send(self, method: str, path: str, body: object, timeout_s: float) -> tuple[int, Any]:
         try:

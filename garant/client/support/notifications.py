@@ -142,4 +142,5 @@ ERASE_INVOICE_EMAILS = Endpoint("DELETE", "/accounts/{account}/invoice-emails", 
 QUEUE_STATEMENT_EMAIL = Endpoint("POST", "/statement-emails", QueuedEmails)
 QUEUE_STATEMENT_CORRECTION = Endpoint("POST", "/statement-corrections", QueuedEmails)
 QUEUE_CREDIT_EMAIL = Endpoint("POST", "/credit-emails", QueuedEmails)
+FIND_CUSTOMER_NAMES = Endpoint("GET", "/customer-names", dict[str, str])
 PUT_CUSTOMER_NAMES = Endpoint("PUT", "/customer-names", NoneType)

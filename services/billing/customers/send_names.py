@@ -1,4 +1,4 @@
-"""Sends the customers' names to the support service, which names a ticket's customer in emails to staff."""
+"""Sends the customers' names to support, whose copy names the customers in emails and alerts to staff."""
 
 from __future__ import annotations
 

@@ -12,16 +12,13 @@ import asyncio
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from functools import partial
-from time import monotonic
 
 import structlog
 from sqlalchemy import Engine
 
-from garant.client import BILLING, RequestRefused
-from garant.client.billing.portal import GET_OWN_ACCOUNT
 from garant.client.conditions import ActiveCondition
+from garant.client.support.notifications import FIND_CUSTOMER_NAMES
 from garant.client.support.staff_alerts import AlertSubject, StaffAlert
-from garant.client.tokens import TokenMissing
 from garant.errors import Unavailable
 from services.audit.budgets.budget_book import BudgetBook
 from services.audit.figures.reported_spans import ReportedSpan
@@ -48,7 +45,7 @@ from services.status.page.subscribers.pacing import is_held_back, note_sent
 from services.status.runtime.pauses import with_pauses
 from shared.database import Clock, lock_name, read_transaction, write_transaction
 from shared.database.queues import list_set_aside, report_failure, setting_aside
-from shared.security.tokens import PORTAL_TOKEN
+from shared.web.peer_client import PeerAway, PeerClient
 
 log = structlog.get_logger()
 
@@ -72,6 +69,7 @@ class AlertDispatcher:
         projection: PageProjection,
         replica: JournalReplica,
         budgets: BudgetBook,
+        support: PeerClient,
         console_url: str,
         clock: Clock,
         read_spans: Callable[[], Sequence[ReportedSpan]] = list,
@@ -81,7 +79,7 @@ class AlertDispatcher:
         self._replica, self._budgets, self._console_url = replica, budgets, console_url
         self._budget_watch = BudgetWatch(replica, budgets)
         self._termination_watch, self._read_spans = TerminationWatch(replica), read_spans
-        self._read_conditions = read_conditions
+        self._support, self._read_conditions = support, read_conditions
         self._bookmarks: Bookmarks = {}
         self._searches: dict[str, asyncio.Task[None]] = {}
 
@@ -161,8 +159,7 @@ class AlertDispatcher:
         for one in _due(find, before, now):
             with setting_aside(_QUEUE, alert_id(one)):
                 due.append((one, one.describe() if one.describe else None))
-        deadline = monotonic() + _NAMES_WAIT_S
-        customers, queued = [_read_customer_names(about, deadline) for _, about in due], []
+        customers, queued = [_read_customer_names(self._support, about) for _, about in due], []
         with write_transaction(self._engine) as connection:
             lock_name(connection, "alerts")
             bookmarks = read_bookmarks(connection)
@@ -190,16 +187,13 @@ class AlertDispatcher:
             log.info("status.alerted", alert=alert.alert, type=alert.about.type)
 
 
-def _read_customer_names(about: AlertSubject | None, deadline: float) -> dict[str, str]:
-    """Asks billing for the names of an alert's customers, because events contain no names. The request uses
-    the portal's token, which is the only token for billing that the status service has."""
+def _read_customer_names(support: PeerClient, about: AlertSubject | None) -> dict[str, str]:
+    """Reads the names of an alert's customers from support's copy, because events contain no names."""
     rows = (row for field in ("subscriptions", "tickets", "accounts") for row in getattr(about, field, ()))
-    billing, names = BILLING._replace(token=PORTAL_TOKEN), {}
-    for account in dict.fromkeys(row.account for row in rows):
-        with suppress(RequestRefused, TokenMissing, ValueError):  # an alert with ids is better than none
-            if (left_s := deadline - monotonic()) > 0:
-                names[account] = billing.call(GET_OWN_ACCOUNT, account, timeout_s=left_s).name or account
-    return names
+    if accounts := [row.account for row in rows]:
+        with suppress(PeerAway, ValueError):  # an alert with ids is better than none
+            return support.get(FIND_CUSTOMER_NAMES, _NAMES_WAIT_S, account=accounts)
+    return {}
 
 
 def _due(find: _Finder, bookmarks: Bookmarks, now: int) -> list[Finding]:

@@ -33,6 +33,7 @@ def wire_alerts(process: Process, page: Page, registry: Registry, audit: Audit) 
         projection,
         audit.replica,
         audit.budgets,
+        support,
         settings.console_url,
         clock,
         monitors.spans_until_now,

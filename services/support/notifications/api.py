@@ -28,7 +28,7 @@ from garant.client.support.staff_alerts import StaffAlert
 from garant.errors import NotFound
 from services.support.mail.sending.outbox import cancel_waiting
 from services.support.notifications.customer_emails import queue_credit_emails, queue_statement_emails
-from services.support.notifications.customer_names import store_customer_names
+from services.support.notifications.customer_names import read_customer_names, store_customer_names
 from services.support.notifications.deliveries import read_deliveries
 from services.support.notifications.incident_emails import (
     choose_recipients,
@@ -53,6 +53,7 @@ from services.support.tables import ERASURES, outgoing_emails, tickets
 from services.support.tickets.customer_thread import read_own_subjects
 from services.support.tickets.erasure.erase_contact import erase_emails
 from shared.database import Clock, read_transaction, write_transaction
+from shared.database.text_search import is_storable
 from shared.requests.support.customer_emails import (
     CreditEmail,
     CustomerNames,
@@ -164,9 +165,15 @@ def notification_routes(engine: Engine, settings: SupportSettings, clock: Clock)
         with write_transaction(engine) as connection:
             switch_ticket_emails(connection, body.address, is_on=body.is_on)
 
+    @routes.get("/customer-names")
+    def find_customer_names(account: Annotated[list[str], Query()]) -> dict[str, str]:
+        """The names that billing has sent for these accounts. Accounts without a name are left out."""
+        with read_transaction(engine) as connection:
+            return read_customer_names(connection, filter(is_storable, account))
+
     @routes.put("/customer-names", status_code=204, response_class=Response)
     def put_customer_names(body: CustomerNames) -> None:
-        """Store billing's names of the customers, for emails to staff."""
+        """Store billing's names of the customers, for emails and alerts to staff."""
         with write_transaction(engine) as connection:
             store_customer_names(connection, body)
 

@@ -1,4 +1,4 @@
-"""Support's copy of billing's customer names, so that emails to staff can name a ticket's customer."""
+"""Support's copy of billing's customer names, so that emails and alerts to staff can name a customer."""
 
 from __future__ import annotations
 

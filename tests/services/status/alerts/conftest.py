@@ -1,4 +1,4 @@
-"""An empty status database, and no access to billing."""
+"""An empty status database."""
 
 from __future__ import annotations
 
@@ -17,10 +17,3 @@ def kind():
 def engine(kind, tmp_path):
     with migrated_database(kind, tmp_path, DATABASE) as engine:
         yield engine
-
-
-@pytest.fixture(autouse=True)
-def no_portal_token(monkeypatch, tmp_path):
-    """With the token that `make up` leaves in the checkout, alerts would ask that installation for names."""
-    monkeypatch.delenv("GARANT_PORTAL_TOKEN", raising=False)
-    monkeypatch.setenv("GARANT_HOME", str(tmp_path))

@@ -2,22 +2,26 @@
 
 from __future__ import annotations
 
+import socket
+import time
 from decimal import Decimal
-from types import SimpleNamespace
 
 import pytest
 from msgspec.structs import replace
 
 from garant import events
-from garant.client import RequestRefused, ServiceClient
 from garant.terms import BUILT_IN, Cap, CreditTerms, OutageTerms, PerDay, StartedDay, Termination
 from garant.time import HOUR, Instant
 from services.status.alerts import dispatch
+from shared.web.peer_client import PeerClient
 from tests.services.audit.kit.exclusions import excluded
-from tests.services.portal.kit.portal_services import portal_services
 from tests.services.sla.kit.other_terms import promise, publish, tiers, uptime
 from tests.services.sla.kit.story import announced, started, terms_with
+from tests.services.status.kit.alert_emails import support
 from tests.services.status.kit.alerting import AlertingStatus, published, words
+from tests.services.support.kit import basics as desk
+
+__all__ = ["support"]
 
 
 def correction(here, hours, state="down", imported=True):
@@ -297,10 +301,15 @@ def test_a_right_to_terminate_is_reported_once_whatever_is_restated(engine):
 
 
 @pytest.mark.slow
-def test_a_customer_is_named_as_billing_knows_it_and_else_once_by_its_id(engine, tmp_path_factory):
-    here = AlertingStatus(engine, started("A-1", "A-1"))
-    here.down()
-    with portal_services(tmp_path_factory.mktemp("billing")):
+def test_a_customer_is_named_as_support_knows_it_and_else_once_by_its_id(engine, support):
+    here = AlertingStatus(engine, started("A-1", "A-1"), is_started=False)
+    with desk.serve_api(support, here.clock) as url, desk.api_client(url) as http:
+        names = {"A-1": "Muster & Söhne AG"}
+        http.put("/customer-names", json={"names": names, "is_first": True}).raise_for_status()
+        assert http.get("/customer-names", params={"account": ["A\0", "A-1", "B-1"]}).json() == names
+        here.support = PeerClient(url, lambda: desk.TOKEN, "X")
+        here.start()
+        here.down()
         (named,) = here.alerts(108, "budget")
     assert named.title == "Half of the error budget used: Muster & Söhne AG"
     assert "\nMuster & Söhne AG: 1 h 48 min left" in words(named)
@@ -309,21 +318,14 @@ def test_a_customer_is_named_as_billing_knows_it_and_else_once_by_its_id(engine,
 
 
 @pytest.mark.real_timeouts
-@pytest.mark.parametrize("error", [RequestRefused("not found", "billing", 404), ValueError("not JSON")])
-def test_a_failed_name_costs_no_other_and_a_slow_billing_is_not_waited_for(engine, monkeypatch, error):
-    asked = []
-
-    def answer_in_a_second(_client, _endpoint, account, **_):
-        asked.append(account)
-        if len(asked) == 1:
-            raise error
-        return SimpleNamespace(name="Muster AG")
-
-    monkeypatch.setattr(ServiceClient, "call", answer_in_a_second)
-    monkeypatch.setattr(dispatch, "monotonic", lambda: len(asked), raising=False)
-    here = AlertingStatus(engine, *(started(f"A-{n}", f"A-{n}") for n in range(5)))
-    here.down()
-    (alert,) = here.alerts(108, "budget")
-    assert asked == ["A-0", "A-1"]
-    assert "\nMuster AG: " in words(alert)
+def test_a_silent_support_is_not_waited_for(engine, monkeypatch):
+    monkeypatch.setattr(dispatch, "_NAMES_WAIT_S", 0.05)
+    here = AlertingStatus(engine, *(started(f"A-{n}", f"A-{n}") for n in range(5)), is_started=False)
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        here.support = PeerClient(f"http://127.0.0.1:{silent.getsockname()[1]}", lambda: desk.TOKEN, "X")
+        here.start()
+        here.down()
+        began = time.monotonic()
+        (alert,) = here.alerts(108, "budget")
+    assert time.monotonic() - began < 20  # other calls to support wait for 30 seconds
     assert "\nA-4: " in words(alert)

@@ -18,6 +18,7 @@ from services.status.page.history.projection import PageProjection
 from services.status.page.history.snapshot import decode_snapshot, encode_snapshot
 from shared.database import read_transaction
 from shared.topics import TOPIC_OF, UPTIME_CHANGES
+from shared.web.peer_client import PeerClient
 from tests.services.sla.kit.story import instant
 from tests.services.status.kit.projected_page import SILENT_AFTER, page_config
 
@@ -33,7 +34,8 @@ class Instance:
         self.projection = PageProjection(page_config({"www": ["www"]}), installation.now, SILENT_AFTER, state)
         self.budgets, self.replica.problem, self._applied = BudgetBook(self.replica), None, 0
         self.dispatcher = AlertDispatcher(
-            *(installation.engine, self.projection, self.replica, self.budgets, CONSOLE, installation.clock),
+            *(installation.engine, self.projection, self.replica, self.budgets, installation.support),
+            *(CONSOLE, installation.clock),
             read_conditions=lambda: installation.conditions,
         )
         self.dispatcher.start()
@@ -62,6 +64,7 @@ class AlertingStatus:
         self.engine, self.now, self.targets = engine, int(instant("2026-11-01 00:00")), targets
         self.changes, self.journal, self._unjournaled, self._seen = [], [], [], set()
         self.is_sla_away, self.instance, self.conditions = False, None, []
+        self.support = PeerClient("nowhere", str, "X")
         self.publish(*before)
         self.up(*targets)
         self.now = int(instant("2026-11-10 12:00"))
