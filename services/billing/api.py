@@ -57,6 +57,7 @@ from shared.web.api import (
     new_api,
 )
 from shared.web.batch import batch_routes
+from shared.web.peer_client import PeerClient
 
 
 def build_api(
@@ -72,11 +73,13 @@ def build_api(
     copy_profile: Callable[[], None] = lambda: None,
     why_unchecked: Callable[[], str] = str,
     is_started: Callable[[], bool] = lambda: True,
+    support: PeerClient | None = None,
 ) -> FastAPI:
     """Builds billing's FastAPI application. `live` and `ready` return the problems for /live and /ready.
     `connector` is the client of an external billing system that issues the invoices. `partitions` is the
     partition count of subscription.events. `why_unchecked` returns why credits still wait for a check by the
-    status service, or "". `is_started` returns whether the database has been compared with Kafka."""
+    status service, or "". `is_started` returns whether the database has been compared with Kafka. Without
+    `support`, imported contacts stay in their queue."""
     api = new_api("Garant billing")
     add_health(api, live, ready, metrics.REGISTRY)
     find = partial(asyncio.to_thread, find_conditions, engine, rules, connector, clock, why_unchecked)
@@ -107,7 +110,7 @@ def build_api(
         vat_routes(engine, rules, clock),
         review_routes(engine, clock, credits_only=rules.credits_only, review_claims=rules.review_claims),
         restore_routes(engine, rules, clock),
-        import_routes(engine, rules, clock, partitions),
+        import_routes(engine, rules, clock, partitions, support),
         stripe_sync_routes(engine, rules.zone, clock, is_available=has_stripe),
         quota_check_routes(engine, rules, clock),
         waiting_invoice_routes(engine, rules, clock),

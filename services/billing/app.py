@@ -180,6 +180,7 @@ async def _run(
             copy_profile=copy_profile,
             why_unchecked=lambda: outages.problem,
             is_started=gate.is_open,
+            support=support,
         )
         for build_routes in (limit_preview_routes, goodwill_routes):
             api.include_router(build_routes(engine, local.limits, clock), dependencies=guarded(TOKEN, token))

@@ -125,13 +125,13 @@ def _erase_from_stripe_copies(connection: Connection, pattern: str) -> int:
 def _erase_from_queues(connection: Connection, addresses: list[str], pattern: str) -> int:
     """Erases the addresses from the invoice emails and contacts that are queued for support, and returns the
     number of changed rows. An affected invoice can be resent to a new address."""
-    email, handover = invoice_emails.c, contact_handovers.c
+    email, queued = invoice_emails.c, contact_handovers.c
     problem = func.coalesce(email.problem, case((email.sent_at.is_(None), "no-address")))
     to_person = update(invoice_emails).where(func.lower(email.recipient).in_(addresses))
     count = connection.execute(to_person.values(recipient=None, problem=problem)).rowcount
-    rows = connection.execute(select(contact_handovers).where(handover.contacts.regexp_match(pattern))).all()
+    rows = connection.execute(select(contact_handovers).where(queued.contacts.regexp_match(pattern))).all()
     for row in rows:
         others = [one for one in json.loads(row.contacts) if one["address"].lower() not in addresses]
-        change = update(contact_handovers).where(handover.handover == row.handover)
+        change = update(contact_handovers).where(queued.handover == row.handover)
         connection.execute(change.values(contacts=json.dumps(others)))
     return count + len(rows)

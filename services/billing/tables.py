@@ -424,7 +424,7 @@ contact_handovers = Table(
     author_column(),
     info=PRIMARY,
 )
-"""The contacts from an import, as JSON. They wait here until they are handed to the support service."""
+"""The contacts from an import or from Stripe, as JSON. They wait here until support has them."""
 
 closed_months = Table(
     "closed_months",

@@ -7,6 +7,7 @@ from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
 
 from garant.client import add_query, send_request
+from garant.client.author import current_author, escape_author
 from garant.client.endpoint import Endpoint
 from garant.client.support.deliveries import MOST_KEYS, SEARCH_DELIVERIES, Delivery
 from garant.client.tokens import TokenMissing
@@ -65,6 +66,8 @@ class PeerClient:
     def _send(self, method: str, path: str, body: object, timeout_s: float) -> tuple[int, Any]:
         try:
             headers = {"Authorization": f"Bearer {self._token()}"}
+            if method != "GET" and (author := current_author()):
+                headers["Garant-Author"] = escape_author(author)
             answer = send_request(method, self._url + path, body, headers, timeout_s)
         except TokenMissing as error:
             raise PeerAway(str(error)) from None

@@ -49,9 +49,8 @@ class PreviewResponse(CheckedResponse):
 
 class ImportedResponse(CheckedResponse):
     handover: str | None = Field(
-        description="The id of the pending handover of `contacts` to the support service. Billing sends the "
-        "contacts within a minute, unless the caller sends them itself and deletes "
-        "/contact-handovers/HANDOVER"
+        description="Null once billing has sent `contacts` to the support service. Otherwise their id in "
+        "billing's queue, from which billing sends them as soon as support answers"
     )
     contacts: list[dict[str, str]]
 

@@ -3,8 +3,10 @@ periods from before an import."""
 
 from __future__ import annotations
 
+import asyncio
 import json
 from collections import Counter
+from contextlib import suppress
 from hashlib import sha256
 from itertools import islice
 from typing import Annotated, Any
@@ -26,7 +28,7 @@ from garant.client.billing.imports import (
 from garant.client.billing.subscriptions import QuotaMismatchResponse
 from garant.events.codec import encode
 from services.billing.customers.parties import InvoicingRules
-from services.billing.imports.contact_queue import list_contacts, queue_contacts, remove_queued
+from services.billing.imports.contact_queue import list_contacts, queue_contacts, remove_queued, send_queued
 from services.billing.imports.plan_rows import ImportPlan, plan_import
 from services.billing.imports.preview_documents import preview_import
 from services.billing.imports.quota_check import check_quota
@@ -43,14 +45,18 @@ from services.billing.tables import BRANDS, column_mappings, hash_keys
 from shared.calendar import local_date
 from shared.database import Clock, read_transaction, upsert, write_transaction
 from shared.database.address_hashes import load_hasher
+from shared.imports.customers.findings import finding
 from shared.requests.billing.imports import DecideWaiting, ImportRows, PutColumnMapping, WaitingQuery
 from shared.requests.billing.subscriptions import PricedSubscription
 from shared.terms.drafts.quota_currency import QuotaMismatch
 from shared.web.api import AnyId
 from shared.web.paging import PAGED, CutPage
+from shared.web.peer_client import PeerAway, PeerClient
 
 
-def import_routes(engine: Engine, rules: InvoicingRules, clock: Clock, partitions: int = 1) -> APIRouter:
+def import_routes(
+    engine: Engine, rules: InvoicingRules, clock: Clock, partitions: int, support: PeerClient | None
+) -> APIRouter:
     """Builds the import routes. `partitions` is the number of partitions of the topic subscription.events."""
     routes = APIRouter(tags=["imports"])
 
@@ -81,14 +87,20 @@ def import_routes(engine: Engine, rules: InvoicingRules, clock: Clock, partition
         with write_transaction(engine) as connection:
             plan = import_rows(connection, body.rows, local_date(clock(), rules.zone), clock, partitions)
             contacts = list_contacts(plan)
-            handover = queue_contacts(connection, contacts, clock) if contacts else None
-        return {"rows": describe_rows(plan), "handover": handover, "contacts": contacts}
+            queued = queue_contacts(connection, contacts, clock) if contacts else None
+        with suppress(PeerAway):  # the contacts then stay in the queue
+            if queued and support and (found := asyncio.run(send_queued(engine, support, queued, contacts))):
+                queued, rows = None, (one.result for one in plan.rows for _ in one.row.contacts)
+                for row, sent, contact in zip(rows, contacts, found, strict=True):
+                    if contact.outcome == "taken":  # another account got the address since the check
+                        values = {"address": sent["address"], "account": contact.account}
+                        row.warnings.append(finding("contact_taken", "contacts", **values))
+        return {"rows": describe_rows(plan), "handover": queued, "contacts": contacts}
 
-    @routes.delete("/contact-handovers/{handover}", status_code=204)
-    def finish(handover: AnyId) -> Response:
-        """Confirms that support has received an import's contacts. Otherwise billing sends them itself."""
+    @routes.delete("/contact-handovers/{handover}", status_code=204, response_class=Response)
+    def finish(handover: AnyId) -> None:
+        """Takes an import's contacts out of billing's queue, for a caller that has sent them to support."""
         remove_queued(engine, handover)
-        return Response(status_code=204)
 
     @routes.get("/import-settings")
     def show_settings() -> ImportSettingsResponse:

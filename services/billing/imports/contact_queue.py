@@ -1,7 +1,7 @@
-"""Ensures that the support service gets the contacts of imported rows, so that no row stays half applied.
+"""Sends the contacts of imported rows and of Stripe's customers to the support service, which owns contacts.
 
-The contacts are queued in the same transaction as their rows. The importing client passes them to support and
-then deletes them from the queue. If that client dies or support is unreachable, billing passes them on.
+They are queued in the same transaction as their rows, so that no row stays half applied, and are deleted once
+support has them.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ import structlog
 from sqlalchemy import Connection, Engine, Row, delete, insert, select
 
 from garant.choices import LANGUAGES
-from garant.client.support.contacts import IMPORT_CONTACTS
+from garant.client.support.contacts import IMPORT_CONTACTS, ContactOutcome
 from garant.time import SECOND
 from services.billing.imports.plan_rows import ImportPlan
 from services.billing.tables import contact_handovers
@@ -28,7 +28,7 @@ from shared.web.peer_client import PeerClient, Refusal
 log = structlog.get_logger()
 
 _QUEUE = "billing.contacts"
-_LEFT_TO_CALLER_MS = 20 * SECOND
+_LEFT_TO_REQUEST_MS = 20 * SECOND
 _CHECK_EVERY_S = 10.0
 
 
@@ -51,7 +51,7 @@ def _known_language(language: str) -> str:
 
 
 def queue_contacts(connection: Connection, contacts: list[dict[str, str]], clock: Clock) -> str:
-    """Queues the contacts for the support service, and returns the id of this handover."""
+    """Queues the contacts for the support service, and returns the id of the queue's entry."""
     id = secrets.token_hex(16)
     connection.execute(
         insert(contact_handovers).values(handover=id, contacts=json.dumps(contacts), queued_at=clock())
@@ -60,31 +60,36 @@ def queue_contacts(connection: Connection, contacts: list[dict[str, str]], clock
 
 
 def remove_queued(engine: Engine, id: str) -> None:
-    """Deletes the queued contacts of the handover `id`, once the support service has them."""
+    """Deletes the queue's entry `id`, once the support service has its contacts."""
     with write_transaction(engine) as connection:
         connection.execute(delete(contact_handovers).where(contact_handovers.c.handover == id))
+
+
+async def send_queued(engine: Engine, support: PeerClient, id: str, contacts: object) -> list[ContactOutcome]:
+    """Sends the entry `id`, and returns each contact's outcome, or none after a refusal. Raises PeerAway."""
+    answer = await support.call(IMPORT_CONTACTS, body={"contacts": contacts})
+    if isinstance(answer, Refusal) or any(one.outcome == "taken" for one in answer.contacts):
+        log.error("billing.contacts.refused", advice="import the file again to see which")
+    await asyncio.to_thread(remove_queued, engine, id)
+    return [] if isinstance(answer, Refusal) else answer.contacts
 
 
 async def keep_sending_contacts(
     engine: Engine, support: PeerClient, clock: Clock, beat: Callable[[], None]
 ) -> None:
-    """Sends the support service the queued contacts that an importing client left behind. Runs until it is
-    cancelled or the database fails. Several instances may run at once: support adds a contact only once."""
+    """Sends the entries that no request has sent, until it is cancelled or the database fails. Several
+    instances may run at once: support adds a contact only once."""
     send = partial(send_oldest, engine, support, clock)
     await run_peer_queue(_QUEUE, send, beat, lambda: asyncio.sleep(_CHECK_EVERY_S))
 
 
 async def send_oldest(engine: Engine, support: PeerClient, clock: Clock) -> bool:
-    """Sends support the oldest contacts that an importing client left behind. Returns False if there are
-    none. Raises PeerAway if support is unreachable."""
-    left = await asyncio.to_thread(_read_oldest, engine, clock() - _LEFT_TO_CALLER_MS)
+    """Sends the oldest entry. Returns False if there is none. Raises PeerAway if support is unreachable."""
+    left = await asyncio.to_thread(_read_oldest, engine, clock() - _LEFT_TO_REQUEST_MS)
     if left is None:
         return False
     with setting_aside(_QUEUE, left.handover):
-        answer = await support.call(IMPORT_CONTACTS, body={"contacts": json.loads(left.contacts)})
-        if isinstance(answer, Refusal) or any(one.outcome == "taken" for one in answer.contacts):
-            log.error("billing.contacts.refused", advice="import the file again to see which")
-        await asyncio.to_thread(remove_queued, engine, left.handover)
+        await send_queued(engine, support, left.handover, json.loads(left.contacts))
     return True
 
 

@@ -217,7 +217,7 @@ MESSAGES = QUESTIONS | {
         "subscriptions that have an end and earn credits: {count}. If Garant issues your invoices, what "
         "none of them deducts comes as an emailed credit note"
     ),
-    "contacts_follow": "support does not answer; billing hands it the contacts as soon as it does",
+    "contacts_follow": "support does not answer; billing sends it the contacts as soon as it does",
 }
 """The English message for each code. Its placeholders are the finding's `column` and `values`."""
 

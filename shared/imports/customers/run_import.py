@@ -1,7 +1,7 @@
 """Previews and applies a customer import through the APIs of billing, support and the status service.
 
-Every row is checked before the first is applied. Billing then stores each batch and its contacts in one
-transaction. If this process stops before passing the contacts to support, billing passes them on itself.
+Every row is checked before the first is applied. Billing then stores each batch in one transaction, and sends
+its contacts to support.
 """
 
 from __future__ import annotations
@@ -15,13 +15,7 @@ from typing import NamedTuple, cast
 from msgspec import convert
 
 from garant.client import ServiceAway, ServiceClient
-from garant.client.billing.imports import (
-    APPLY_IMPORT,
-    CHECK_IMPORT,
-    FINISH_HANDOVER,
-    PREVIEW_IMPORT,
-    CheckedResponse,
-)
+from garant.client.billing.imports import APPLY_IMPORT, CHECK_IMPORT, PREVIEW_IMPORT, CheckedResponse
 from garant.client.billing.seller import GET_SELLER
 from garant.client.billing.subscriptions import LIST_SUBSCRIPTIONS
 from garant.client.endpoint import Endpoint
@@ -313,16 +307,12 @@ class _Import:
                 )
 
     def apply(self) -> Report:
-        is_support_away = False
-        for batch in self._batches:
-            try:
-                answer = self._send(APPLY_IMPORT, batch)
-            except ServiceAway as error:
-                advice = "Rows that were imported are complete. Import the file again for the others."
-                raise ServiceAway(f"{error} {advice}", error.service, error.status) from None
-            if answer.handover is not None and not is_support_away:
-                is_support_away = not self._pass_on_contacts(answer.handover, answer.contacts, batch)
-        if is_support_away:
+        try:
+            answers = [self._send(APPLY_IMPORT, batch) for batch in self._batches]
+        except ServiceAway as error:
+            advice = "Rows that were imported are complete. Import the file again for the others."
+            raise ServiceAway(f"{error} {advice}", error.service, error.status) from None
+        if any(answer.handover for answer in answers):
             self._warnings.append(finding("contacts_follow"))
         report = self._report()
         report.is_applied = True
@@ -332,25 +322,6 @@ class _Import:
             row.warnings = [one for one in row.warnings if one.values.get("kind") != "kept"]
         report.warnings += [finding("rows_kept", count=len(kept))] if kept else []
         return report
-
-    def _pass_on_contacts(
-        self, handover: str, contacts: list[dict[str, str]], batch: Sequence[ImportRow]
-    ) -> bool:
-        """Sends the contacts to support. Returns False if support or billing is down; billing retries."""
-        try:
-            answer = self._services.support.call(IMPORT_CONTACTS, body={"contacts": contacts})
-            self._services.billing.call(FINISH_HANDOVER, handover)
-        except ServiceAway:
-            return False
-        # Somebody may have given an address to another account since the check.
-        pairs = zip(contacts, answer.contacts, strict=True)
-        taken = {sent["address"]: found.account for sent, found in pairs if found.outcome == "taken"}
-        for row in batch:
-            for address in taken.keys() & {contact.address for contact in row.contacts}:
-                row.result.warnings.append(
-                    finding("contact_taken", "contacts", address=address, account=taken[address])
-                )
-        return True
 
     def _send[Checked: CheckedResponse](
         self, endpoint: Endpoint[Checked], batch: Sequence[ImportRow]

@@ -4,21 +4,31 @@ from __future__ import annotations
 
 import io
 import json
+from unittest.mock import patch
 
 import openpyxl
 import pytest
 
-from garant.client import BILLING, SUPPORT, RequestRefused, ServiceAway, ServiceClient
+from garant.client import BILLING, SUPPORT, RequestRefused, ServiceAway
+from garant.client.billing.imports import APPLY_IMPORT, FINISH_HANDOVER
 from garant.time import MINUTE
 from services.billing.imports.contact_queue import queue_contacts, send_oldest
 from services.billing.restore.invoices import hold_subscription
 from services.billing.tables import contact_handovers
 from shared.database import write_transaction
 from shared.imports.customers.run_import import PreviewOutdated
-from shared.web.peer_client import PeerClient
-from tests.cli.kit.commands import TOKEN, garant, garant_json, run
+from shared.web.peer_client import PeerAway, PeerClient
+from tests.cli.kit.commands import garant, garant_json, run
 from tests.services.billing.kit.basics import ON_BOTH
-from tests.services.billing.kit.customer_imports import ADDRESS, MUSTER, SERVICES, SOLD, codes, open_vendor
+from tests.services.billing.kit.customer_imports import (
+    ADDRESS,
+    MUSTER,
+    SERVICES,
+    SOLD,
+    codes,
+    open_vendor,
+    reach_support,
+)
 
 WITH_CONTACTS = (
     f"{SOLD},{ADDRESS},contacts",
@@ -235,21 +245,16 @@ def test_a_batch_that_fails_in_billing_leaves_nothing(vendor, monkeypatch):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("failure", [SystemExit(9), ServiceAway("away")], ids=["killed", "support away"])
+@pytest.mark.parametrize("failure", [ZeroDivisionError(), PeerAway("away")], ids=["crash", "support away"])
 async def test_billing_completes_rows_whose_contacts_did_not_reach_support(vendor, failure):
-    class FailingSupport(ServiceClient):
-        def call(self, endpoint, body):
-            if not body.get("dry_run"):
-                raise failure
-            return super().call(endpoint, body=body)
-
-    try:
-        report = vendor.apply(*WITH_CONTACTS, services=SERVICES._replace(support=FailingSupport(*SUPPORT)))
-        assert "contacts_follow" in [one.code for one in report.warnings]
-    except SystemExit:
-        pass
+    with patch.object(PeerClient, "request", side_effect=failure):
+        if isinstance(failure, PeerAway):
+            assert "contacts_follow" in [one.code for one in vendor.apply(*WITH_CONTACTS).warnings]
+        else:
+            with pytest.raises(RequestRefused):
+                vendor.apply(*WITH_CONTACTS)
     assert (list(subscriptions()), contacts()) == (["S-1"], [])
-    billing, support = vendor.billing, PeerClient(SUPPORT.url, lambda: TOKEN, "GARANT_BILLING_SUPPORT")
+    billing, support = vendor.billing, reach_support()
     billing.clock.now += MINUTE
     assert await send_oldest(billing.engine, support, billing.clock)
     assert not await send_oldest(billing.engine, support, billing.clock)
@@ -260,6 +265,35 @@ async def test_billing_keeps_no_contacts_that_support_has(vendor):
     vendor.apply(*WITH_CONTACTS)
     vendor.billing.clock.now += MINUTE
     assert not await send_oldest(vendor.billing.engine, None, vendor.billing.clock)
+
+
+def test_support_knows_who_imported_the_contacts(vendor):
+    vendor.apply(*WITH_CONTACTS, services=SERVICES._replace(billing=BILLING._replace(author="staff-1")))
+    logged = [(one["action"], one["author"]) for one in SUPPORT.get("/activity")]
+    assert logged == [("account.contacts_imported", "staff-1")]
+
+
+def test_an_address_that_another_account_got_after_the_check_is_reported(vendor):
+    def take_address(done, _total):
+        if done == 1:
+            SUPPORT.put("/contacts/B", {"account": "B", "addresses": ["it@muster.example"], "language": "de"})
+
+    (row,) = vendor.apply(*WITH_CONTACTS, progress=take_address).rows
+    taken = [one.values for one in row.warnings if one.code == "contact_taken"]
+    assert taken == [{"address": "it@muster.example", "account": "B"}]
+    assert contacts() == [("A-1", "Eva Muster", "eva@muster.example"), ("B", "", "it@muster.example")]
+
+
+async def test_a_program_may_send_waiting_contacts_itself(vendor):
+    vendor.apply(f"{SOLD}", "S-1,A-1,1200,year,2026-02-01")
+    body = {"rows": [{"subscription": "S-1", "contacts": [{"address": "it@muster.example"}]}]}
+    with patch.object(PeerClient, "request", side_effect=PeerAway("away")):
+        answer = BILLING.call(APPLY_IMPORT, body=body)
+    SUPPORT.post("/contact-imports", {"contacts": answer.contacts})
+    BILLING.call(FINISH_HANDOVER, answer.handover)
+    vendor.billing.clock.now += MINUTE
+    assert not await send_oldest(vendor.billing.engine, None, vendor.billing.clock)
+    assert contacts() == [("A-1", "", "it@muster.example")]
 
 
 def test_an_account_that_fills_several_batches_has_its_address_in_each(vendor, monkeypatch):
@@ -288,7 +322,7 @@ def test_a_quota_for_another_currency_is_asked_about_only_with_a_new_price(vendo
 
 
 async def test_contacts_that_fail_unexpectedly_are_kept_and_hold_up_no_others(vendor):
-    billing, support = vendor.billing, PeerClient(SUPPORT.url, lambda: TOKEN, "GARANT_BILLING_SUPPORT")
+    billing, support = vendor.billing, reach_support()
     with billing.engine.begin() as connection:
         connection.execute(contact_handovers.insert().values(handover="bad", contacts="{", queued_at=0))
         queue_contacts(connection, [], billing.clock)

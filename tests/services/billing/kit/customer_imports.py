@@ -26,6 +26,7 @@ from shared.imports.customers.report import Report
 from shared.imports.customers.run_import import ImportChoices, Services, apply_import, preview_import
 from shared.imports.customers.sheet import SheetOptions, read_mapped_sheet
 from shared.terms.plan_names import fetch_plans
+from shared.web.peer_client import PeerClient
 from tests.cli.kit.commands import TOKEN, run, serve_api
 from tests.kit.plans import with_plans
 from tests.kit.stored_terms import store_terms
@@ -77,6 +78,10 @@ class Vendor:
         return [billing.read(read_invoice, number) for number in numbers if number not in notes]
 
 
+def reach_support() -> PeerClient:
+    return PeerClient(SUPPORT.url, lambda: TOKEN, "GARANT_BILLING_SUPPORT")
+
+
 @contextmanager
 def open_vendor(billing: Billing, kind: str, folder: Path) -> Iterator[Vendor]:
     rules, status = rules_with_seller(folder), FastAPI()
@@ -92,8 +97,11 @@ def open_vendor(billing: Billing, kind: str, folder: Path) -> Iterator[Vendor]:
     )
     with (
         support_database(kind, folder) as support,
-        serve_api(build_api(billing.engine, rules, TOKEN, billing.clock, list, list), "billing"),
         serve_api(build_support_api(support, SupportSettings(), TOKEN, billing.clock, list, list), "support"),
+        serve_api(
+            build_api(billing.engine, rules, TOKEN, billing.clock, list, list, support=reach_support()),
+            "billing",
+        ),
         serve_api(status, "status"),
     ):
         yield Vendor(billing, support, rules, folder)
