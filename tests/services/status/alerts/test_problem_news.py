@@ -16,6 +16,7 @@ from services.status.alerts.conditions.finders import find_in_alerts, would_nobo
 from services.status.alerts.conditions.heartbeat import list_obstacles, send_heartbeat
 from services.status.alerts.conditions.jobs import ConditionRounds
 from services.status.alerts.conditions.store import record_round
+from services.status.alerts.quarantine_alerts import find_quarantine_alerts
 from services.status.alerts.store import list_alerts
 from services.status.page.subscribers.webhooks.options import WebhookOptions
 from services.status.page.subscribers.webhooks.store import add_webhook
@@ -30,7 +31,7 @@ from shared.database import write_transaction
 from shared.locations.heard import HeardLocations
 from shared.settings import KafkaSettings, SettingsInvalid
 from shared.web.peer_client import PeerClient
-from tests.kit.databases import migrated_database
+from tests.kit.databases import SetClock, migrated_database
 from tests.services.status.kit.basics import clock as new_clock
 from tests.services.status.kit.basics import rows
 from tests.services.status.kit.projected_page import ProjectedPage
@@ -179,6 +180,26 @@ def test_a_support_that_does_not_answer_changes_nothing_about_who_would_be_told(
         token = desk.TOKEN
         add_hook(rounds.engine, "slack", ("target",))
         assert not is_reported(watch)
+
+
+def test_a_round_keeps_what_it_found_for_the_alerts_about_quarantine(rounds, tmp_path, monkeypatch):
+    for service in ("SLA", "BILLING"):
+        monkeypatch.setenv(f"GARANT_{service}_URL", "nowhere")
+    projection, clock = ProjectedPage({"shop": ["shop"]}).projection, rounds.clock
+    results = LatestResults(KafkaSettings(), clock, lambda _: None)
+    locations = LocationViews(projection, HeardLocations(KafkaSettings(), "test"))
+    monitors = MonitorWatch(rounds.engine, projection, results, clock)
+    with desk.support_database("sqlite", tmp_path) as engine:
+        inbox = desk.Inbox(engine, SetClock())
+        desk.add_customers(engine, inbox.clock)
+        inbox.receive(desk.email(sender=desk.ANNA, verdict="dkim=fail"))
+        with desk.serve_api(engine, inbox.clock, inbox.settings) as url:
+            support = PeerClient(url, lambda: desk.TOKEN, "")
+            parts = (rounds.engine, support, projection, results, locations, monitors, list, clock)
+            collector = ConditionRounds(StatusSettings(support_url=url), *parts)
+            asyncio.run(collector.make_round())
+    (finding,) = find_quarantine_alerts(collector.found, inbox.clock(), {})
+    assert [(one.account, one.at) for one in finding.describe().accounts] == [("A-1", inbox.clock())]
 
 
 def find_stuck(rounds):
