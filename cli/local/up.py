@@ -57,7 +57,7 @@ from garant.home import home_folder
 from shared.kafka.permissions import user
 from shared.kafka.topic_admin import ensure_topics
 from shared.kafka.wait import wait_for_broker
-from shared.locales.locale import preferred_language
+from shared.locales.locale import Locale, preferred_language, read_translations
 from shared.runtime.demonstration import PROGRESS_FILE, STEPS
 from shared.runtime.shared_process import SHARING_SERVICES
 from shared.security.private_files import write_atomically
@@ -284,12 +284,10 @@ def _follow_history(supervisor: Supervisor, kafka: KafkaSettings, home: Path, co
 
 
 def _word(key: str) -> str:
-    """Looks up `key` among the texts of the console's progress page, in the terminal's language."""
-    # Imported late, because the forked agent would otherwise inherit its libraries.
-    from shared.pages.renderer import read_locale
-
+    """Looks up `key` among the texts of the progress page, in the terminal's language."""
     spoken = os.environ.get("LC_ALL") or os.environ.get("LANG", "")
-    return read_locale(preferred_language(spoken[:2]) or "en", "preparing").text(key)
+    language = preferred_language(spoken[:2]) or "en"
+    return Locale(language, read_translations("shared.pages", "templates/preparing", language)).text(key)
 
 
 def _watch(supervisor: Supervisor, kafka: KafkaSettings, home: Path, *, backs_up: bool = False) -> None:

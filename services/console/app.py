@@ -108,7 +108,7 @@ def build_app(
     _add_common_routes(app, live)
     for screen in find_screens():
         app.include_router(screen.routes)
-    app.mount("/static", Assets())
+    app.mount("/static", Assets("services.console"))
     _add_error_pages(app, console)
     app.add_middleware(show_preparation, LANGUAGE_COOKIE)
     app.add_middleware(GZipMiddleware, minimum_size=500)

@@ -12,7 +12,6 @@ from fastapi.responses import Response
 from starlette.exceptions import HTTPException
 
 from garant.client import send_request
-from services.console.settings import ConsoleSettings
 from shared.locales.locale import preferred_language
 
 log = structlog.get_logger()
@@ -21,6 +20,7 @@ ROUTES = APIRouter(prefix="/credits/shared")
 Link = Annotated[str, Path(pattern=r"^[0-9]{1,20}-[A-Za-z0-9_-]{43}$")]
 """The last part of a credit link. The strict pattern keeps requests from reaching other console pages."""
 _TIMEOUT_S = 15.0
+_DEFAULT_CONSOLE_PORT = 28085
 
 
 @ROUTES.get("/{link}")
@@ -37,7 +37,7 @@ def show_explanation(request: Request, link: Link, after: int = 0) -> Response:
 
 def _ask_console(request: Request, path: str) -> Response:
     """Fetches a credit link's page from the console. Forwards only the language, and no cookies."""
-    port = os.environ.get("GARANT_CONSOLE_PORT") or ConsoleSettings.model_fields["port"].default
+    port = os.environ.get("GARANT_CONSOLE_PORT") or _DEFAULT_CONSOLE_PORT
     console = request.app.state.portal.settings.console_url or f"http://127.0.0.1:{port}"
     headers = {"Accept-Language": preferred_language(request.headers.get("accept-language", "")) or "en"}
     try:

@@ -22,9 +22,10 @@ from services.portal.sessions import Contact, Session, check_session
 from services.portal.settings import PortalSettings
 from services.portal.vendor import KnownVendor, Vendor
 from shared.clock import Clock
+from shared.figures.month_wording import word_exclusion_cost, word_ticket_changes
 from shared.pages.context import PageContext, choose_language
 from shared.pages.errors import ForeignForm, SignInNeeded
-from shared.pages.renderer import read_locale
+from shared.pages.renderer import Renderer
 from shared.profile.subscription_names import name_subscriptions
 from shared.security.tokens import PORTAL_TOKEN
 
@@ -35,8 +36,8 @@ BILLING, SUPPORT, STATUS = (
 LANGUAGE_COOKIE = "garant-portal-language"
 _NAMES_TIMEOUT_S = 2.0
 """The timeout for looking up names. It is short, because a page can show ids instead."""
-_FOLDERS = ("portal", "portal-pages")
-"""The template and text folders of the portal's layout and of its pages."""
+_FOLDERS = ("sign-in", "pages")
+"""The folders of the texts that every page has. The last one also holds the portal's templates."""
 _MENU = (
     ("overview", "/", "status-page"),
     ("tickets", "/tickets", "tickets"),
@@ -61,6 +62,9 @@ class CustomerContext(PageContext):
     """A request to the portal. `billing`, `support` and `status` call the services with the portal's token.
     If a service answers 404, the customer gets the "not found" page."""
 
+    renderer = Renderer(
+        "services.portal", word_exclusion_cost=word_exclusion_cost, word_ticket_changes=word_ticket_changes
+    )
     notice_cookie = "garant-portal-notice"
     billing: ServiceClient = BILLING
     support: ServiceClient = SUPPORT
@@ -72,7 +76,7 @@ class CustomerContext(PageContext):
         language = choose_language(request, LANGUAGE_COOKIE, session.contact.language if session else None)
         if language not in self.vendor.brand.offered_languages():
             language = self.vendor.brand.default_language("en")
-        locale, secure = read_locale(language, *_FOLDERS), portal.settings.secure
+        locale, secure = self.renderer.read_locale(language, *_FOLDERS), portal.settings.secure
         super().__init__(
             request, _FOLDERS[-1], locale, form, now=portal.clock(), calls=portal.calls, secure=secure
         )
@@ -163,9 +167,9 @@ class CustomerContext(PageContext):
         """Builds an API path below this account: `own("invoices", 7)` is /portal/accounts/ID/invoices/7."""
         return "/".join(["/portal/accounts", *(quote_path(str(part)) for part in self.own_ids(*parts))])
 
-    def add_texts(self, *screens: str) -> None:
-        """Lets this page use templates and texts of the console's `screens`. The portal's own texts win."""
-        self.locale = read_locale(self.locale.language, *screens, *_FOLDERS)
+    def add_texts(self, *folders: str) -> None:
+        """Adds the texts of these `folders` in `shared/pages/templates`. The portal's own texts win."""
+        self.locale = self.renderer.read_locale(self.locale.language, *folders, *_FOLDERS)
 
     def template_values(self) -> dict[str, Any]:
         first = self.request.url.path.split("/")[1]

@@ -36,7 +36,7 @@ def add_error_pages(app: FastAPI) -> None:
 
 def _page(request: Request, name: str, status: int) -> Response:
     context = CustomerContext(request, getattr(request.state, "session", None))
-    return context.render("portal/error.html", status, name=name)
+    return context.render("error.html", status, name=name)
 
 
 def _sign_in(request: Request, _error: Exception) -> Response:

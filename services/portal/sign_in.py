@@ -60,13 +60,13 @@ def request_link(request: Visitor) -> Response:
     if (found := request.form.address("address")) is None:
         return _show_form(request, page)
     request.support.call(REQUEST_SIGN_IN_LINK, body={"address": found.address, "page": page})
-    return request.render("portal/link_sent.html", address=found.address, here=_form_address(page))
+    return request.render("link_sent.html", address=found.address, here=_form_address(page))
 
 
 @ROUTES.api_route("/sign-in/link", methods=["GET", "HEAD"])
 def show_link(request: Visitor) -> Response:
     """The page that the emailed sign-in link opens."""
-    return request.render("portal/link.html")
+    return request.render("link.html")
 
 
 @ROUTES.post("/sign-in/link")
@@ -112,7 +112,7 @@ def choose_language(request: Visitor) -> Response:
 def _show_form(request: CustomerContext, after: str, *, is_link_refused: bool = False) -> Response:
     page, status = _own_page(after), 410 if is_link_refused else None
     return request.render(
-        "portal/sign_in.html", status, after=page, here=_form_address(page), is_link_refused=is_link_refused
+        "sign_in.html", status, after=page, here=_form_address(page), is_link_refused=is_link_refused
     )
 
 

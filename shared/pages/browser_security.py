@@ -36,7 +36,7 @@ def add_security_headers(sent: MutableHeaders, secure: bool) -> None:
 
 
 def is_same_origin(headers: Headers) -> bool:
-    """Whether a request comes from a console page, by Sec-Fetch-Site or, in older browsers, by Origin."""
+    """Whether a request comes from a page of this site, by Sec-Fetch-Site or, in old browsers, by Origin."""
     if site := headers.get("sec-fetch-site"):
         return site == "same-origin"
     return bool(headers.get("host")) and urlsplit(headers.get("origin", "")).netloc == headers["host"]

@@ -26,7 +26,7 @@ from shared.calendar import local_date
 from shared.locales.locale import Locale, preferred_language
 from shared.pages.browser_security import cookie_arguments
 from shared.pages.forms import Form
-from shared.pages.renderer import render_page
+from shared.pages.renderer import Renderer, render_page
 from shared.profile.features import Feature
 from shared.terms.credit_periods import credit_day, read_period, split_credit_id
 
@@ -37,6 +37,7 @@ class PageContext(ABC):
     """The context of one page request, made at `now` (ms). `screen` is the folder of its templates, `calls`
     is the thread pool for `start`, and `secure` says whether cookies go over https only."""
 
+    renderer: Renderer
     notice_cookie: str
 
     def __init__(

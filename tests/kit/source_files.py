@@ -11,6 +11,8 @@ from typing import Any
 
 ROOT = Path(__file__).resolve().parents[2]
 PACKAGES = ("cli", "garant", "services", "shared")
+TEMPLATE_ROOTS = [ROOT / one / "templates" for one in ("shared/pages", "services/console", "services/portal")]
+"""The folders with the templates and texts of console and portal. The first has what both use."""
 
 
 def sources(*paths: str) -> list[str]:

@@ -7,8 +7,11 @@ from pathlib import Path
 
 import pytest
 
+from tests.kit.source_files import TEMPLATE_ROOTS
+
 SERVICES = Path(__file__).parents[2] / "services"
-CONSOLE = sorted(SERVICES.glob("console/templates/*/en.toml"))
+CONSOLE = [file for root in TEMPLATE_ROOTS for file in sorted(root.glob("*/en.toml"))]
+"""The texts of the console and the portal."""
 STATUS_PAGE = [SERVICES / "status/page/rendering/translations/en.toml"]
 EMAILS = [SERVICES / "support/mail/templates/en.toml"]
 TERMS = SERVICES.parent / "shared/terms/wording/translations/en.toml"
@@ -48,6 +51,10 @@ def test_texts_use_the_usual_words(files, avoided, instead):
 
 
 def test_the_console_says_component_only_of_what_customers_see():
-    texts = {file.parent.name: " ".join(read_texts(file)).lower() for file in CONSOLE}
-    saying = {name for name, text in texts.items() if "component" in text.replace("statuspage component", "")}
-    assert saying <= {"portal-pages", "credits", "subscribers"}
+    texts = {file: " ".join(read_texts(file)).lower() for file in CONSOLE}
+    saying = {
+        file.parent.name
+        for file, text in texts.items()
+        if "component" in text.replace("statuspage component", "")
+    }
+    assert saying <= {"pages", "credits", "subscribers"}

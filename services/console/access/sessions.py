@@ -16,6 +16,8 @@ from hashlib import sha256
 from typing import Any
 
 import msgspec
+from joserfc import errors, jwt
+from joserfc.jwk import OctKey
 from msgspec import Struct, structs
 
 from garant.choices import Role
@@ -59,8 +61,6 @@ class Sessions:
     began with the identity provider `issuer` are accepted."""
 
     def __init__(self, key: str, secure: bool, clock: Clock, issuer: str = "") -> None:
-        from joserfc.jwk import OctKey  # the portal imports this module, and does without that library
-
         self._purpose = f"session {issuer}".strip()
         self._key, self._clock, self._secure = OctKey.import_key(key), clock, secure
         self._secret = sha256(f"csrf {key}".encode()).digest()
@@ -114,15 +114,11 @@ class Sessions:
 
     def seal(self, values: dict[str, Any], purpose: str, lasts_ms: int) -> str:
         """Signs `values`, so that a browser can keep them but not change them."""
-        from joserfc import jwt
-
         claims = {**values, "aud": purpose, "exp": (self._clock() + lasts_ms) // SECOND}
         return jwt.encode({"alg": "HS256"}, claims, self._key, algorithms=_ALGORITHMS)
 
     def unseal(self, sealed: str, purpose: str) -> dict[str, Any] | None:
         """Returns the values that `seal` signed for `purpose`, or None if `sealed` is invalid or expired."""
-        from joserfc import errors, jwt
-
         try:
             values = jwt.decode(sealed, self._key, algorithms=_ALGORITHMS).claims
         except errors.JoseError, ValueError:

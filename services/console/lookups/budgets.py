@@ -12,10 +12,10 @@ from garant.client.endpoint import Endpoint
 from garant.client.status.budgets import Budget, BudgetCause
 from garant.money import format_amount
 from garant.time import MINUTE
+from services.console.rendering import read_locale
 from shared.figures.late_wording import late_locale
 from shared.figures.month_wording import name_period
 from shared.locales.durations import format_downtime_nowrap
-from shared.pages.renderer import read_locale
 from shared.web.refusals import ignore_refusal
 
 TIGHT: dict[str, Any] = {"used_percent": 50, "or_down": True}

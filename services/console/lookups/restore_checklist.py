@@ -12,8 +12,8 @@ from garant.client import quote_path
 from garant.client.billing.seller import SellerResponse
 from garant.client.status.incidents import IncidentResponse
 from garant.client.support.backups import RestoreReview
+from services.console.rendering import read_locale
 from shared.locales.locale import Locale
-from shared.pages.renderer import read_locale
 from shared.profile.features import Feature
 
 _LOSSES: dict[str, list[tuple[str, str | None, Feature | None]]] = {

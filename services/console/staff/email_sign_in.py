@@ -22,9 +22,9 @@ from garant.client.support.backups import GET_BACKUPS
 from garant.time import DAY, HOUR
 from services.console.access.sessions import LONGEST_MS, Session
 from services.console.people import Person
+from services.console.rendering import read_locale
 from services.console.staff.request import RequestContext
 from shared.pages.browser_security import local_path
-from shared.pages.renderer import read_locale
 from shared.security.link_secrets import LINK_SECRET
 from shared.web.refusals import ignore_refusal
 
@@ -65,7 +65,7 @@ async def while_unchanged(messages: AsyncGenerator[bytes], session: Session) -> 
 async def _read_visitor(request: Request) -> RequestContext:
     form = await request.form(max_files=0, max_fields=10)
     visitor = RequestContext(request, request.app.state.console, None, form)
-    visitor.locale = read_locale(visitor.locale.language, "portal", "people")
+    visitor.locale = read_locale(visitor.locale.language, "sign-in", "people")
     return visitor
 
 

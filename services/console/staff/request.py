@@ -32,6 +32,7 @@ from services.console.lookups.features import KnownFeatures
 from services.console.lookups.target_lists import TargetLists
 from services.console.lookups.zone import ConsoleZone
 from services.console.people import Person
+from services.console.rendering import RENDERER, read_locale
 from services.console.settings import ConsoleSettings
 from services.console.staff.conditions import PageConditions
 from services.console.staff.hidden_rows_question import HiddenRowsQuestion
@@ -40,7 +41,6 @@ from services.console.staff.picker import CustomerNames, Picker, SubscriptionNam
 from shared.clock import Clock
 from shared.pages.context import PageContext, choose_language
 from shared.pages.errors import ForeignForm, SignInNeeded
-from shared.pages.renderer import read_locale
 from shared.profile.reader import KnownProfile
 from shared.security.link_secrets import hide_link_secrets
 from shared.user_input.text_files import CodePage, find_code_page
@@ -72,6 +72,7 @@ class RequestContext(PageContext):
     """A request to the console. `billing`, `support`, `status` and `sla` call the services on behalf of the
     signed-in `person`. A service that does not answer raises ServiceAway, which becomes an error page."""
 
+    renderer = RENDERER
     notice_cookie = NOTICE_COOKIE
     code_page: CodePage | None = None
     hidden_rows = HiddenRowsQuestion({}, b"")

@@ -265,7 +265,7 @@ def add_explanation(
     event, wait_s = read_last_revision(record), _WAIT_S if may_wait else 0
     of_any_credit = {"record": record, "event": event, "settled": word_settlements(request, record)}
     if isinstance(event, GoodwillRevision):  # it has a reason, and nothing to replay
-        texts = read_translations("services.console", "templates/goodwill", request.locale.language)
+        texts = read_translations("shared.pages", "templates/goodwill", request.locale.language)
         request.locale = Locale(request.locale.language, request.locale.translations | texts)
         return of_any_credit | event.calculation
     explanations: CreditExplanations = request.request.app.state.explanations

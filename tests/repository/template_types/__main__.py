@@ -3,10 +3,11 @@
 
 import sys
 
+from tests.kit.source_files import ROOT
 from tests.repository.template_types.check import check_pages, list_pages
-from tests.repository.template_types.declarations import ROOT, TEMPLATES
+from tests.repository.template_types.declarations import TEMPLATES
 
-sources = {path.relative_to(TEMPLATES).as_posix(): path.read_text() for path in TEMPLATES.rglob("*.html")}
+sources = {name: path.read_text() for name, path in TEMPLATES.items()}
 folders = {name.split("/")[0] for name in sources}
 chosen = set(sys.argv[1:]) or folders
 if chosen - folders:
@@ -14,6 +15,6 @@ if chosen - folders:
 pages = [page for page in list_pages(sources) if page.split("/")[0] in chosen]
 problems = check_pages(sources, pages)
 for template, line, message in problems:
-    sys.stdout.write(f"{TEMPLATES.relative_to(ROOT)}/{template}:{line}: {message}\n")
+    sys.stdout.write(f"{TEMPLATES[template].relative_to(ROOT)}:{line}: {message}\n")
 sys.stdout.write(f"{len(problems)} problems in {len(pages)} pages\n")
 sys.exit(bool(problems))

@@ -13,7 +13,8 @@ from typing import NamedTuple
 
 from jinja2.meta import find_referenced_templates
 
-from tests.repository.template_types.declarations import CONSOLE, ROOT, Uncheckable
+from tests.kit.source_files import ROOT, TEMPLATE_ROOTS
+from tests.repository.template_types.declarations import Uncheckable
 from tests.repository.template_types.translate import Line, Translator, parse
 
 _FINDING = re.compile(r"(\w+)\.py:(\d+): (?:error: |note: (?=Revealed type))(.*)")
@@ -31,7 +32,7 @@ class Problem(NamedTuple):
 def list_pages(sources: Mapping[str, str]) -> list[str]:
     """The templates that a handler names, or that no other template uses."""
     used = {name for source in sources.values() for name in find_referenced_templates(parse(source))}
-    code = "".join(path.read_text() for path in CONSOLE.rglob("*.py"))
+    code = "".join(path.read_text() for root in TEMPLATE_ROOTS for path in root.parent.rglob("*.py"))
     return [one for one in sources if one not in used or f'"{one}"' in code or f'"{Path(one).name}"' in code]
 
 

@@ -5,11 +5,13 @@ from __future__ import annotations
 import ast
 import re
 from functools import cache
-from pathlib import Path
 
-ROOT = Path(__file__).parents[3]
-CONSOLE = ROOT / "services/console"
-TEMPLATES = CONSOLE / "templates"
+from tests.kit.source_files import ROOT, TEMPLATE_ROOTS
+
+TEMPLATES = {
+    path.relative_to(root).as_posix(): path for root in TEMPLATE_ROOTS for path in root.rglob("*.html")
+}
+"""The file of each template, by the name under which it is rendered."""
 
 _COMMENT = re.compile(r"^\{# types:(.*?)#\}\n", re.DOTALL | re.MULTILINE)
 _BUILT_IN = {"None", "bool", "dict", "float", "frozenset", "int", "list", "object", "set", "str", "tuple"}
@@ -61,7 +63,7 @@ def _find_class(name: str) -> str:
             raise Uncheckable(f"qualify {name} with the end of its module's path: {' or '.join(found)}")
         if found:
             return found[0]
-    raise Uncheckable(f"there is no class {name} in garant, shared, services/console or services/sla")
+    raise Uncheckable(f"there is no class {name} in garant, shared or the services that templates may name")
 
 
 @cache

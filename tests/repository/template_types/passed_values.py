@@ -54,7 +54,7 @@ def fits(value: Any, kind: Any) -> bool:
 
 @cache
 def _read_types(template: str) -> dict[str, Any]:
-    source, types = (TEMPLATES / template).read_text(), {}
+    source, types = TEMPLATES[template].read_text(), {}
     for used in _USED_TEMPLATE.findall(source):
         types |= _read_types(used)
     for name, annotation in read_declarations(source).items():

@@ -1,16 +1,15 @@
 """An edit form changes only what its user changed."""
 
 import re
-from pathlib import Path
 
 import pytest
 
-import services.console
 from garant.client import BILLING, ServiceClient
 from garant.client.billing.stripe_sync import LIST_STRIPE_PRODUCTS
 from garant.client.billing.subscriptions import GET_REGION
 from services.console.staff.request import RequestContext
 from shared.pages.form_merge import FormFields, merge_fields
+from tests.kit.source_files import TEMPLATE_ROOTS
 from tests.services.console.kit.console import open_form, submitted_fields
 from tests.services.console.kit.picker import console  # noqa: F401
 
@@ -104,7 +103,8 @@ def test_a_stripe_product_keeps_a_plan_that_the_terms_lack(console, monkeypatch)
 def test_every_form_that_is_prefilled_from_a_record_says_that_it_edits():
     found = {
         re.search(r'\bid="?(\w+)', call)[1]
-        for path in (Path(services.console.__file__).parent / "templates").glob("*/*.html")
+        for root in TEMPLATE_ROOTS
+        for path in root.glob("*/*.html")
         for call, fields in re.findall(r"call ui\.form\((.*?)%\}(.*?)\{% endcall", path.read_text(), re.S)
         if "edits=" not in call and re.search(r"\bvalue=\w+\.\w+\b(?!\()", fields)
     }

@@ -8,8 +8,8 @@ import pytest
 
 from garant.client import RequestRefused, ServiceAway
 from garant.time import format_instant
+from services.console.rendering import read_locale
 from shared.pages.forms import Form
-from shared.pages.renderer import read_locale
 
 GERMAN = read_locale("de", "layout")
 

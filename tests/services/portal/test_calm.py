@@ -24,7 +24,6 @@ from services.portal.pages.tickets import word_postponements
 from services.portal.vendor import Vendor
 from shared.figures.late_wording import is_harmless
 from shared.pages.credits.explanation import word_settlements
-from shared.pages.renderer import read_locale
 from tests.kit.waiting import eventually
 from tests.services.audit.kit.replicas import replica_of
 from tests.services.billing.kit.basics import DEFAULT_RULES
@@ -104,7 +103,9 @@ def test_only_a_deadline_that_moved_against_the_customer_is_named(first, moves, 
         first_deadlines={"response": first} if first else {},
         severities=[SeverityChange(at=0, before=old, severity=new, deadlines=due) for old, new, due in moves],
     )
-    request = SimpleNamespace(locale=read_locale("en", "portal-pages"), name_severity=str, now=0, zone="UTC")
+    request = SimpleNamespace(
+        locale=CustomerContext.renderer.read_locale("en", "pages"), name_severity=str, now=0, zone="UTC"
+    )
     assert re.findall("lowered|first due", " ".join(word_postponements(request, changes))) == expected
 
 
@@ -120,7 +121,7 @@ def test_a_settled_credit_names_the_documents_that_still_count(entries, expected
     blank = dict.fromkeys(("invoice", "document", "credit_note"))
     rows = [SimpleNamespace(**blank | {kind: number}, amount=amount) for kind, number, amount in entries]
     request, record = (
-        SimpleNamespace(locale=read_locale("en", "portal")),
+        SimpleNamespace(locale=CustomerContext.renderer.read_locale("en", "pages")),
         SimpleNamespace(granted="8.00", currency="CHF"),
     )
     record.entries = rows
@@ -226,25 +227,27 @@ def read_texts(folder, language="en"):
     return texts | {f"{name}.{key}": text for name, table in tables.items() for key, text in table.items()}
 
 
-TEMPLATES = "services/console/templates"
-EXPLANATION = [f"{TEMPLATES}/credits/{name}.html" for name in ("explanation", "parts", "customer_page")]
-EXPLANATION += [f"services/console/screens/credits/{name}.py" for name in ("explanation", "timeline")]
+OWN_TEXTS = "shared/pages/templates/sign-in", "services/portal/templates/pages"
+SHARED_CREDITS, CONSOLE_CREDITS = "shared/pages/templates/credits", "services/console/templates/credits"
+EXPLANATION = [f"{SHARED_CREDITS}/{name}.html" for name in ("explanation", "explanation_parts")]
+EXPLANATION += [f"{CONSOLE_CREDITS}/{name}.html" for name in ("parts", "customer_page")]
+EXPLANATION += [f"shared/pages/credits/{name}.py" for name in ("explanation", "timeline")]
 
 
 def explanation_texts(language="en"):
     source = "".join((ROOT / one).read_text() for one in EXPLANATION)
     used = set(re.findall(r'\b(?:t|text)\("(\w+)"', source)) - {"no_results"}  # which only staff read
-    return {key: text for key, text in read_texts(f"{TEMPLATES}/credits", language).items() if key in used}
+    texts = read_texts(SHARED_CREDITS, language) | read_texts(CONSOLE_CREDITS, language)
+    return {key: text for key, text in texts.items() if key in used}
 
 
 def test_no_text_of_the_portal_replaces_one_of_a_credits_explanation():
-    own = read_texts(f"{TEMPLATES}/portal") | read_texts(f"{TEMPLATES}/portal-pages")
+    own = {key: text for folder in OWN_TEXTS for key, text in read_texts(folder).items()}
     assert [key for key, text in explanation_texts().items() if own.get(key, text) != text] == []
 
 
 FOR_CUSTOMERS = (
-    f"{TEMPLATES}/portal",
-    f"{TEMPLATES}/portal-pages",
+    *OWN_TEXTS,
     "services/billing/statements/locales",
     "services/status/page/rendering/translations",
     "services/support/mail/templates",

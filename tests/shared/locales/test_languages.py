@@ -27,7 +27,7 @@ def test_each_folder_of_translations_has_every_language() -> None:
 @pytest.mark.parametrize("language", LANGUAGES)
 def test_the_tables_by_language_have_every_language(language: str) -> None:
     assert read_language(language) == language
-    styles = (ROOT / "services/console/static/console.css").read_text()
+    styles = (ROOT / "shared/pages/static/console.css").read_text()
     assert f'[value="{language}"]:checked) [data-language="{language}"]' in styles
     assert re.search(rf"\b{language}: ", (ROOT / "cli/local/empty/status.yaml").read_text())
     (option,) = (one for one in set_settings.params if one.name == "language")

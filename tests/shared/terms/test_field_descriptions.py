@@ -11,10 +11,10 @@ from msgspec import Struct
 from garant.choices import LANGUAGES
 from garant.events import terms_event
 from garant.terms import WEEKDAYS, Plan, Terms
+from services.console.rendering import read_locale
 from services.console.screens.terms.terms_fields import read_terms, write_fields
 from services.console.screens.terms.wording import describe_value
 from shared.pages.forms import Form
-from shared.pages.renderer import read_locale
 from shared.terms.drafts.draft_json import Draft
 from shared.terms.drafts.preview import compare_terms
 from shared.terms.drafts.template import file_fields, format_yaml

@@ -21,12 +21,12 @@ from garant.client.billing.customers import Customer
 from garant.client.endpoint import Endpoint
 from garant.client.fields import Id
 from services.billing.imports.billing_details import list_reasons
+from services.console.rendering import read_locale
 from services.console.screens.customers.import_report import explain_finding
 from shared.imports.customers.findings import finding
 from shared.locales.locale import Locale, read_translations
 from shared.locales.mistakes import summarize_mistake, word_in_english, word_mistake
 from shared.pages.forms import Form
-from shared.pages.renderer import read_locale
 from tests.garant.kit.apis import build_api
 from tests.kit.databases import migrated_database
 from tests.kit.source_files import read_source, sources
@@ -53,7 +53,8 @@ def list_errors(validator: TypeAdapter[Any] | SchemaValidator, value: object) ->
 
 def list_console_endpoints(service: str) -> set[tuple[str, str]]:
     """The method and path of each endpoint of `service` that the console or the portal imports."""
-    names = {name for path in sources("services/console") for _, name in read_source(path).imports}
+    paths = sources("services/console", "services/portal", "shared/pages", "shared/imports")
+    names = {name for path in paths for _, name in read_source(path).imports}
     parts = (name.rpartition(".") for name in names if name.startswith(f"garant.client.{service}."))
     imported = (getattr(import_module(module), name, None) for module, _, name in parts)
     return {(one.method, one.path) for one in imported if isinstance(one, Endpoint)}

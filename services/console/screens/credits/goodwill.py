@@ -11,11 +11,11 @@ from fastapi.responses import Response
 from garant.choices import Role
 from garant.client.billing.credits import GIVE_GOODWILL, WITHDRAW_GOODWILL
 from garant.time import format_instant, parse_instant
+from services.console.rendering import read_locale
 from services.console.screens.credits.screen import SCREEN, read_reason
 from services.console.staff.request import RequestContext, StaffRequest
 from shared.pages.credits.explanation import address_of
 from shared.pages.forms import local_moment
-from shared.pages.renderer import read_locale
 
 
 @SCREEN.get("/goodwill")

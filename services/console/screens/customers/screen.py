@@ -7,9 +7,9 @@ from collections.abc import Callable
 from garant.choices import LANGUAGES
 from garant.client import quote_path
 from garant.client.billing.stripe_sync import GET_STRIPE_SYNC
+from services.console.rendering import read_locale
 from services.console.staff.request import RequestContext
 from services.console.staff.screen import Screen
-from shared.pages.renderer import read_locale
 from shared.web.refusals import ignore_refusal
 
 SCREEN = Screen("customers", position=4, shortcut="c")

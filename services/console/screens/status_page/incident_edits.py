@@ -20,6 +20,7 @@ from garant.client.status.incidents import (
     IncidentResponse,
 )
 from garant.client.status.page import GET_PAGE
+from services.console.rendering import read_locale
 from services.console.screens.status_page.audience import read_audience, read_notify
 from services.console.screens.status_page.incidents import show
 from services.console.screens.status_page.screen import (
@@ -33,7 +34,6 @@ from services.console.screens.status_page.screen import (
     read_texts,
 )
 from services.console.staff.request import RequestContext, StaffRequest
-from shared.pages.renderer import read_locale
 from shared.web.markdown import UnrenderableText, render_whole
 
 

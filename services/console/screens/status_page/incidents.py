@@ -12,6 +12,7 @@ from garant.client.status.incidents import GET_INCIDENT, OPEN_INCIDENT, UPDATE_I
 from garant.client.status.page import GET_PAGE, PageResponse
 from garant.client.status.targets import GET_TARGET
 from garant.time import HOUR, parse_instant
+from services.console.rendering import read_locale
 from services.console.screens.status_page.audience import read_audience, read_notify
 from services.console.screens.status_page.impact import MAX_LISTED, read_impact
 from services.console.screens.status_page.screen import (
@@ -29,7 +30,6 @@ from services.console.screens.status_page.screen import (
 )
 from services.console.staff.request import RequestContext, StaffRequest
 from shared.pages.forms import name_choices
-from shared.pages.renderer import read_locale
 from shared.targets.components import implied_targets
 from shared.web.markdown import render_markdown
 

@@ -20,13 +20,13 @@ from garant.client.status.subscribers import (
     SEARCH_SUBSCRIBERS,
 )
 from garant.client.support.notifications import LIST_PAUSED_ADDRESSES, RESUME_ADDRESS
+from services.console.rendering import read_locale
 from services.console.screens.customers.screen import LANGUAGE_CHOICES
 from services.console.screens.status_page.screen import SCREEN, WRITERS, name_components
 from services.console.staff.column_questions import ColumnQuestions
 from services.console.staff.request import StaffRequest
 from shared.imports.customers.gone_contacts import find_gone_contacts
 from shared.pages.forms import describe_refusal
-from shared.pages.renderer import read_locale
 from shared.user_input.sheets.tables import MAX_TABLE_BYTES
 
 _PAGE = 50

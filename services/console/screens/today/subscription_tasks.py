@@ -7,9 +7,9 @@ from collections.abc import Iterator, Mapping, Sequence
 from garant.client import quote_path
 from garant.client.billing.overview import BlockedInvoices, Dependents, ImportedInvoices
 from garant.client.reading import read
+from services.console.invoicing_words import word_blocked
 from services.console.staff.request import RequestContext
 from services.console.staff.task import Task
-from shared.pages.invoicing_words import word_blocked
 
 
 class Unmeasured(Dependents):

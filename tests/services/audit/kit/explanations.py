@@ -23,12 +23,14 @@ from garant.time import HOUR, format_instant
 from services.audit.explanations.quick_explanation import ExplainedCredit
 from shared.pages.context import PageContext
 from shared.pages.credits.explanation import add_explanation
-from shared.pages.renderer import read_locale, render_page
+from shared.pages.renderer import Renderer, render_page
 from tests.services.audit.kit.example_journal import explanation
 from tests.services.sla.kit.story import Story, corrected, instant, observed, started, state
 
 OUTAGE = "2026-11-10 06:00", "2026-11-10 12:00"
 MONTH, QUARTER = "S-1/uptime/2026-11", "S-1/uptime/2026-Q4"
+
+_RENDERER = Renderer()
 
 
 def explain(story, credit=MONTH):
@@ -42,7 +44,11 @@ def explain(story, credit=MONTH):
 def page_of(found, language="en", is_signed_in=True):
     """The text of the explanation in the portal, or behind a link."""
     request = MagicMock(
-        locale=read_locale(language, "credits"), zone=found.zone, now=0, is_signed_in=is_signed_in
+        renderer=_RENDERER,
+        locale=_RENDERER.read_locale(language, "credits"),
+        zone=found.zone,
+        now=0,
+        is_signed_in=is_signed_in,
     )
     request.name_credit = partial(PageContext.name_credit, request)
     task = SimpleNamespace(found=ExplainedCredit(found, [], ()), step=1, is_done=True, problem=None)

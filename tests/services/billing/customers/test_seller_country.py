@@ -17,12 +17,12 @@ from services.billing.invoices.documents.document import cancel_invoice, encode_
 from services.billing.invoices.documents.pdf import render_pdf
 from services.billing.invoices.emails import write_email
 from services.billing.invoices.store import read_document
+from services.console.invoicing_words import word_blocked
+from services.console.rendering import read_locale
 from services.support.notifications.invoice_emails import queue_invoice_email
 from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails
 from shared.database import wall_clock, write_transaction
-from shared.pages.invoicing_words import word_blocked
-from shared.pages.renderer import read_locale
 from tests.cli.kit.commands import garant, serve_api
 from tests.services.billing.kit.basics import DEFAULT_RULES, credit
 from tests.services.billing.kit.invoice_documents import FRENCH, in_xml, invoice_to, text_of

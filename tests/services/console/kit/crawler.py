@@ -14,8 +14,8 @@ import httpx2 as httpx
 
 from garant.choices import LANGUAGES
 from services.console.people import LOCAL_PEOPLE
+from services.console.rendering import read_locale
 from services.console.staff.screen import find_screens
-from shared.pages.renderer import read_locale
 from tests.kit.effort import THOROUGH
 from tests.kit.waiting import WITHIN_S
 from tests.services.console.kit.console import OWN

@@ -12,6 +12,8 @@ import pytest
 from playwright.sync_api import Page
 
 from garant.client import BILLING, SLA, STATUS, SUPPORT
+from services.console.rendering import RENDERER
+from services.portal.customer_request import CustomerContext
 from shared.pages import renderer
 from tests.repository.template_types.passed_values import render_checked_page
 from tests.services.console.kit.console import CLOSED_PORT
@@ -33,7 +35,8 @@ def share_compiled_templates(pytestconfig: pytest.Config) -> None:
     renderer's options or of its own version, so these name the folder."""
     compiler = sha256(Path(renderer.__file__).read_bytes() + jinja2.__version__.encode()).hexdigest()
     folder = pytestconfig.cache.mkdir(f"templates-{compiler[:10]}")
-    renderer._environment().bytecode_cache = jinja2.FileSystemBytecodeCache(str(folder))
+    for one in (RENDERER, CustomerContext.renderer):
+        one.environment.bytecode_cache = jinja2.FileSystemBytecodeCache(str(folder))
 
 
 @pytest.fixture(autouse=True)

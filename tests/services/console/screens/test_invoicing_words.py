@@ -7,8 +7,8 @@ import pytest
 
 from garant.choices import LANGUAGES
 from garant.client.billing.overview import Reason
-from shared.pages.invoicing_words import _BLOCKED_TEXTS, word_blocked
-from shared.pages.renderer import read_locale
+from services.console.invoicing_words import _BLOCKED_TEXTS, word_blocked
+from services.console.rendering import read_locale
 from tests.kit.source_files import ROOT, sources
 
 SHOWN_AS_MESSAGE = {"seller", "other"}

@@ -16,8 +16,8 @@ from services.console.staff import conditions
 from shared.clock import wall_clock
 from shared.conditions.declarations import group_findings
 from shared.conditions.wording import link_case
-from tests.deploy.kit.metrics import ROOT
 from tests.kit.databases import SetClock
+from tests.kit.source_files import TEMPLATE_ROOTS
 from tests.kit.waiting import eventually
 from tests.services.console.kit.console import form_token, new_console, sign_in
 from tests.services.console.kit.credits import grant_credit  # noqa: F401
@@ -27,7 +27,8 @@ KINDS = {kind.name: kind for _, kind in DECLARED}
 CERTIFICATE = "target_certificate_expiring"
 IN_OWN_WORDS = {
     name
-    for template in (ROOT / "services/console/templates").rglob("*.html")
+    for root in TEMPLATE_ROOTS
+    for template in root.rglob("*.html")
     for names in re.findall(r"set own_conditions = \[(.*)\]", template.read_text())
     for name in re.findall(r"\w+", names)
 }

@@ -7,9 +7,9 @@ from playwright.sync_api import expect
 
 from garant.choices import LANGUAGES
 from garant.client import BILLING, SUPPORT
+from services.console.rendering import read_locale
 from services.console.screens.customers.import_report import explain_finding
 from shared.imports.customers.findings import MESSAGES, Finding
-from shared.pages.renderer import read_locale
 from shared.user_input.sheets.tables import MAX_TABLE_BYTES
 from tests.kit.plans import with_plans
 from tests.kit.stored_terms import store_terms

@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 
 from garant.client.status.targets import GET_TARGET
+from services.console.rendering import read_locale
 from services.console.screens.targets.check_fields import first_values, list_folds, read_checks
 from shared.pages.forms import Form
-from shared.pages.renderer import read_locale
 from shared.targets.kinds import KINDS, list_kinds
 
 ENGLISH = read_locale("en", "targets")

@@ -12,8 +12,8 @@ from playwright.sync_api import Page, expect
 from garant.client import BILLING, STATUS
 from garant.terms import Clause, Texts
 from services.audit.previews.credit_preview import CreditChange, CreditPreview
+from services.console.rendering import RENDERER, read_locale
 from services.console.screens.targets.exclusions import begin_exclusion
-from shared.pages.renderer import _environment, read_locale
 from tests.services.console.kit.running import find_accessibility_problems
 
 
@@ -94,7 +94,7 @@ def read_preview(change: CreditChange) -> str:
     locale = read_locale("en", "targets")
     values = {"request": MagicMock(), "locale": locale, "t": locale.text, "credit_name": Mock()}
     values["customer_name"] = str
-    macros = _environment().get_template("targets/credit_preview.html").make_module(values)
+    macros = RENDERER.environment.get_template("targets/credit_preview.html").make_module(values)
     return Markup(macros.credits(CreditPreview([change]))).striptags()  # noqa: S704
 
 

@@ -31,9 +31,9 @@ from garant.terms import (
     Tiers,
     Week,
 )
+from services.console.rendering import read_locale
 from services.console.screens.terms.findings import describe_warnings, group_warnings
 from services.console.screens.terms.wording import describe_value, find_label
-from shared.pages.renderer import read_locale
 from shared.terms.drafts.findings import CONTRADICTIONS, TRAPS
 from shared.terms.drafts.preview import compare_terms
 from shared.terms.drafts.shapes import SHAPES

@@ -9,12 +9,12 @@ import msgspec
 import pytest
 
 from garant.terms import BUILT_IN, Terms
+from services.console.rendering import read_locale
 from services.console.screens.terms.controls import CONTROLS
 from services.console.screens.terms.findings import check_open_part, show_mistakes
 from services.console.screens.terms.plan_switch import go_to_other_part
 from services.console.screens.terms.terms_fields import read_terms, write_fields
 from shared.pages.forms import Form
-from shared.pages.renderer import read_locale
 from shared.terms.drafts.draft_json import Mistake
 from shared.terms.drafts.shapes import SHAPES
 from tests.services.console.kit.random_terms import random_terms
