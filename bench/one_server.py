@@ -101,7 +101,7 @@ def empty_server(groups: Sequence[str] = ()) -> Iterator[Server]:
         roots = [psutil.Process(run.pid)]
         log = stack.enter_context((folder / "public.log").open("wb"))
         for arguments, own in (
-            (["portal"], {"GARANT_KAFKA_BOOTSTRAP": run.bootstrap}),
+            (["portal"], {}),
             (["status-public", "--origin", address(env, "STATUS_ORIGIN")], {"GARANT_HOME": str(folder)}),
         ):
             process = subprocess.Popen([GARANT, "run", *arguments], env=ours | env | own, stderr=log)

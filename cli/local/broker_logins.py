@@ -16,21 +16,16 @@ from shared.security.private_files import create_atomically
 from shared.security.tokens import PORTAL_TOKEN, service_token
 from shared.settings import LOCAL_KAFKA_PASSWORD, LOCAL_KAFKA_USER, KafkaSettings
 
-PORTAL_KAFKA_PASSWORD = "kafka/portal-password"  # noqa: S105
-KAFKA_PASSWORDS = {"portal": PORTAL_KAFKA_PASSWORD, "receiver": "kafka/receiver-password"}
-"""For each public process that has a login, the file in GARANT_HOME with its password."""
+RECEIVER_PASSWORD = "kafka/receiver-password"  # noqa: S105
+"""The file in GARANT_HOME with the password of the receiver, the only public process that has a login."""
 
 
 def require_logins(home: Path, kafka: KafkaSettings) -> dict[str, str]:
-    """Creates Kafka passwords for the services, the portal and the receiver. Returns the broker properties
-    that require these logins."""
-    own = create_password(home / LOCAL_KAFKA_PASSWORD)
-    public = [
-        f'user_{user(kafka, one)}="{create_password(home / at)}"' for one, at in KAFKA_PASSWORDS.items()
-    ]
+    """Creates passwords for the services and the receiver. Returns broker properties that admit only them."""
+    own, public = create_password(home / LOCAL_KAFKA_PASSWORD), create_password(home / RECEIVER_PASSWORD)
     logins = (
         f'org.apache.kafka.common.security.plain.PlainLoginModule required username="{LOCAL_KAFKA_USER}" '
-        f'password="{own}" user_{LOCAL_KAFKA_USER}="{own}" {" ".join(public)};'
+        f'password="{own}" user_{LOCAL_KAFKA_USER}="{own}" user_{user(kafka, "receiver")}="{public}";'
     )
     return {
         "listener.security.protocol.map": "CONTROLLER:SASL_PLAINTEXT,PLAINTEXT:SASL_PLAINTEXT",
@@ -44,10 +39,9 @@ def require_logins(home: Path, kafka: KafkaSettings) -> dict[str, str]:
     }
 
 
-def create_portal_secrets(home: Path) -> tuple[str, str]:
-    """Returns the portal's API token and Kafka password, creating either in `home` if it is missing."""
-    token = service_token(PORTAL_TOKEN, SecretStr(os.environ.get(PORTAL_TOKEN.setting, "")), home)
-    return token, create_password(home / PORTAL_KAFKA_PASSWORD)
+def create_portal_token(home: Path) -> str:
+    """Returns the portal's API token, creating it in `home` if it is missing. The portal cannot do that."""
+    return service_token(PORTAL_TOKEN, SecretStr(os.environ.get(PORTAL_TOKEN.setting, "")), home)
 
 
 def create_password(path: Path) -> str:

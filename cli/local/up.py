@@ -23,7 +23,7 @@ from rich.markup import escape
 
 from cli.commands.ps import status_table
 from cli.format1.homes import refuse_old_home
-from cli.local.broker_logins import KAFKA_PASSWORDS, create_portal_secrets, require_logins
+from cli.local.broker_logins import create_portal_token, require_logins
 from cli.local.demo.command import broken_flag
 from cli.local.demo.settings import DemoSettings, unfinished_flag
 from cli.local.empty.installation import (
@@ -128,7 +128,8 @@ def up(empty: bool = False) -> None:
         env = {"GARANT_KAFKA_BOOTSTRAP": kafka.bootstrap, "GARANT_HOME": str(home)}
         if login := local_kafka_login():
             env |= {f"GARANT_KAFKA_{name.upper()}": value for name, value in login.items()}
-            admit_portal(home, kafka)
+            apply_grants(kafka, principals={"receiver": user(kafka, "receiver")})
+            write_atomically(PORTAL_TOKEN.file(home), f"{create_portal_token(home)}\n".encode())
         is_empty, has_demo_terms = _choose_content(home, kafka, settings, console, wants_empty=wants_empty)
         own_mail = mail is not None and not is_empty
         # Made-up customers are never added to a user's own Kafka, mailbox or probes.
@@ -443,11 +444,3 @@ def _activation() -> str:
         return ""
     shown = script.relative_to(Path.cwd()) if script.is_relative_to(Path.cwd()) else script
     return f"source {shlex.quote(str(shown))}; "
-
-
-def admit_portal(home: Path, kafka: KafkaSettings) -> None:
-    """Grants Kafka permissions to the portal and to the receiver, the service that takes agents' reports.
-    Also creates the portal's token, which the portal cannot do itself."""
-    apply_grants(kafka, principals={service: user(kafka, service) for service in KAFKA_PASSWORDS})
-    token, _ = create_portal_secrets(home)
-    write_atomically(PORTAL_TOKEN.file(home), f"{token}\n".encode())

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from jinja2 import Environment, FileSystemLoader, StrictUndefined
 
-from cli.local.broker_logins import KAFKA_PASSWORDS
+from cli.local.broker_logins import RECEIVER_PASSWORD
 from cli.local.ports import HOST
 from cli.local.settings import LocalSettings
 from garant.errors import OperatorError
@@ -36,7 +36,8 @@ def settings_template() -> bytes:
 
 
 def refuse_other_kafka() -> None:
-    """Raises OperatorError if an external Kafka is configured: the portal has no login for such a broker."""
+    """Raises OperatorError if an external Kafka is configured: the receiver has no login for such a
+    broker."""
     if "bootstrap" in KafkaSettings().model_fields_set:
         raise OperatorError("One server runs a Kafka of its own: remove GARANT_KAFKA_BOOTSTRAP.")
 
@@ -60,7 +61,7 @@ def render_files(root: Path, program: Path, user: str, addresses: Mapping[str, s
         "upstreams": {name: f"{HOST}:{getattr(local, f'{name}_port')}" for name in (*addresses, "receiver")},
         "health_port": PublicSettings().health_port,
         "kafka": kafka,
-        "kafka_logins": {name: (kafka_user(kafka, name), file) for name, file in KAFKA_PASSWORDS.items()},
+        "receiver_login": {"user": kafka_user(kafka, "receiver"), "file": RECEIVER_PASSWORD},
         "receiver_marker": RECEIVER_MARKER,
         "notice": "Written by `garant server`, which overwrites it.",
     }

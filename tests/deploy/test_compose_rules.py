@@ -2,15 +2,21 @@
 
 from __future__ import annotations
 
+import asyncio
 import os
+import socket
 from collections.abc import Callable
-from ipaddress import IPv4Address
+from contextlib import closing
+from functools import partial
+from ipaddress import IPv4Address, IPv4Network
 from pathlib import Path
 from unittest.mock import patch
 
 import pytest
 
-from cli.server.compose.relay import list_own_networks
+from cli.local.ports import HOST
+from cli.server.compose import __main__ as containers
+from cli.server.compose.relay import _relay, list_own_networks
 from cli.server.compose.setup import set_up
 from garant.errors import OperatorError
 from shared.runtime.settings_file import read_settings_file
@@ -35,6 +41,41 @@ Start = Callable[..., dict[str, str]]
 )
 def test_only_this_machine_is_relayed(kernel: str, client: str, is_admitted: bool) -> None:
     assert any(IPv4Address(client) in one for one in list_own_networks(ROUTES, kernel)) == is_admitted
+
+
+@pytest.mark.parametrize(("receiver", "answer"), [(HOST, b"Kafka"), ("127.0.0.2", b"")])
+def test_only_the_receiver_is_relayed_to_kafka(
+    monkeypatch: pytest.MonkeyPatch, receiver: str, answer: bytes
+) -> None:
+    monkeypatch.setattr(socket, "gethostbyname", {"receiver": receiver}.get)
+
+    def greet(_: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        writer.write(b"Kafka")
+        writer.close()
+
+    async def ask() -> bytes:
+        async with await asyncio.start_server(greet, HOST) as kafka:
+            relay = partial(_relay, [IPv4Network(HOST)], kafka.sockets[0].getsockname(), only_from="receiver")
+            async with await asyncio.start_server(relay, HOST) as outer:
+                reader, writer = await asyncio.open_connection(*outer.sockets[0].getsockname())
+                with closing(writer):
+                    return await reader.read()
+
+    assert asyncio.run(ask()) == answer
+
+
+def test_the_portal_loses_the_kafka_login_of_an_earlier_release(
+    clean_environment: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
+    clean_environment.setenv("GARANT_HOME", str(tmp_path))
+    for service in ("portal", "receiver"):
+        (tmp_path / service).mkdir()
+        (tmp_path / service / "garant.env").write_text("GARANT_KAFKA_PASSWORD=earlier\n")
+        clean_environment.setitem(containers._VOLUMES, service, tmp_path / service)
+    containers._write_settings()
+    portal, receiver = (read_settings_file(tmp_path / one / "garant.env") for one in ("portal", "receiver"))
+    assert portal == {"GARANT_PORTAL_TOKEN": (tmp_path / "portal.token").read_text().strip()}
+    assert receiver["GARANT_KAFKA_PASSWORD"] == (tmp_path / "kafka/receiver-password").read_text()
 
 
 @pytest.fixture

@@ -38,8 +38,7 @@ def _run_container(container: str) -> int:
     load_settings_file()
     if container == "garant":
         os.umask(0o077)
-        for service in _VOLUMES:
-            _write_settings(service)
+        _write_settings()
         return asyncio.run(_run(container, "up"))
     for site, address in ComposeSettings().list_addresses().items():
         os.environ[f"GARANT_{site.upper()}_PUBLIC_URL"] = address
@@ -47,25 +46,26 @@ def _run_container(container: str) -> int:
     return asyncio.run(_run(container, "run", *((container,) if container in _VOLUMES else page)))
 
 
-def _write_settings(service: str) -> None:
-    """Writes the settings file of the portal or the receiver. The only secret in it is that service's own
-    Kafka login. The portal also gets its token for calling the routes that serve customers."""
-    from cli.local.broker_logins import KAFKA_PASSWORDS, create_password, create_portal_secrets
+def _write_settings() -> None:
+    """Writes the portal's settings file with only its token, and the receiver's with its Kafka login."""
+    from cli.local.broker_logins import RECEIVER_PASSWORD, create_password, create_portal_token
     from shared.kafka.permissions import user
 
-    kafka, port, path = KafkaSettings(), LocalSettings().broker_port, _VOLUMES[service] / SETTINGS_FILE
+    kafka, port, home = KafkaSettings(), LocalSettings().broker_port, home_folder()
     values = kafka.model_dump(include={"prefix", "target_partitions", "account_partitions"}) | {
         "bootstrap": f"{HOST}:{port}",
         "security_protocol": "SASL_PLAINTEXT",
         "sasl_mechanism": "PLAIN",
-        "username": user(kafka, service),
-        "password": create_password(home_folder() / KAFKA_PASSWORDS[service]),
+        "username": user(kafka, "receiver"),
+        "password": create_password(home / RECEIVER_PASSWORD),
     }
-    settings = {f"GARANT_KAFKA_{name.upper()}": str(value) for name, value in values.items()}
-    if service == "portal":
-        settings["GARANT_PORTAL_TOKEN"], _ = create_portal_secrets(home_folder())
-    update_settings_file(path, settings | {"GARANT_BROKER_PORT": str(port)})
-    path.chmod(0o644)  # the service runs as another user, and no third container has this volume
+    login = {f"GARANT_KAFKA_{name.upper()}": str(value) for name, value in values.items()}
+    token = {"GARANT_PORTAL_TOKEN": create_portal_token(home)}
+    for service, settings in (("portal", token), ("receiver", login | {"GARANT_BROKER_PORT": str(port)})):
+        path = _VOLUMES[service] / SETTINGS_FILE
+        path.unlink(missing_ok=True)  # it may have secrets that only an earlier release gave the service
+        update_settings_file(path, settings)
+        path.chmod(0o644)  # the service runs as another user, and no third container has this volume
 
 
 async def _wake_receiver() -> None:

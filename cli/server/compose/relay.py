@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import asyncio
 import platform
+import socket
 import sys
 from collections.abc import Sequence
 from contextlib import ExitStack, closing, suppress
@@ -53,13 +54,14 @@ def list_own_networks(routes: str, kernel: str) -> list[IPv4Network]:
 
 async def start_relays(container: str, stack: ExitStack) -> None:
     """Forwards the loopback and outer ports in `container` to the servers listed in `OUTER_PORTS`,
-    until `stack` is closed."""
+    until `stack` is closed. Kafka's outer port admits no other container than the receiver."""
     routes = await asyncio.to_thread(Path("/proc/net/route").read_text)
     local, networks = LocalSettings(), list_own_networks(routes, platform.release())
     for name, (owner, outer) in OUTER_PORTS.items():
         inner = PublicSettings().health_port if name == "status_health" else getattr(local, f"{name}_port")
         relay = partial(_relay, networks, (HOST, inner) if owner == container else (owner, outer))
-        stack.callback((await asyncio.start_server(relay, "0.0.0.0", outer)).close)  # noqa: S104
+        outside = partial(relay, only_from="receiver") if name == "broker" else relay
+        stack.callback((await asyncio.start_server(outside, "0.0.0.0", outer)).close)  # noqa: S104
         if owner != container:
             stack.callback((await asyncio.start_server(relay, HOST, inner)).close)
 
@@ -69,11 +71,14 @@ async def _relay(
     server: tuple[str, int],
     from_client: asyncio.StreamReader,
     to_client: asyncio.StreamWriter,
+    only_from: str = "",
 ) -> None:
     with closing(to_client), suppress(OSError):
         client = IPv4Address(to_client.get_extra_info("socket").getpeername()[0])
         if not any(client in network for network in networks):
             print("refused a connection that did not come from this machine", file=sys.stderr)  # noqa: T201
+            return
+        if only_from and str(client) != await asyncio.to_thread(socket.gethostbyname, only_from):
             return
         from_server, to_server = await asyncio.open_connection(*server)
         await asyncio.gather(_copy(from_client, to_server), _copy(from_server, to_client))

@@ -14,15 +14,14 @@ from tempfile import TemporaryDirectory
 import httpx2
 import psutil
 import pytest
-from kafka import KafkaConsumer, KafkaProducer, TopicPartition
-from kafka.errors import TopicAuthorizationFailedError
 
 from cli.local.child_process import stop_process
 from cli.local.ports import HOST, accepts, free_port
 from cli.local.settings import LocalSettings
 from shared.kafka.blocking_reader import partition_offsets
+from shared.kafka.login_errors import BrokerRefused
 from shared.kafka.permissions import PermissionMissing
-from shared.kafka.security import blocking_arguments
+from shared.kafka.wait import wait_for_broker
 from shared.runtime.settings_file import read_settings_file, update_settings_file
 from shared.settings import KafkaSettings
 from shared.topics import JOURNAL
@@ -33,6 +32,7 @@ from tests.kit.waiting import WITHIN_S, eventually
 GUIDE = (CHECKOUT / "docs/operations/one-server.md").read_text()
 COPY_WITHOUT_OPTIONS, COPY_WITH_OPTIONS, LOAD_COPY = "{ echo", "{ cat", "runuser"
 """How the guide's commands for Caddy begin."""
+EARLIER_PASSWORD = "kafka/portal-password"  # noqa: S105
 SHOP = "shop.localhost {\nrespond shop\n}"
 
 
@@ -224,14 +224,14 @@ def check_that_a_location_brings_the_receiver(root, web, status, api_port):
     eventually(lambda: not Path(marker).exists())
 
 
-def check_that_the_portal_only_reads_kafka(root):
-    kafka = kafka_login(root, "garant-portal.service")
-    reader, writer = KafkaConsumer(**blocking_arguments(kafka)), KafkaProducer(**blocking_arguments(kafka))
-    assert list(reader.beginning_offsets([TopicPartition(JOURNAL.name, 0)]).values()) == [0]
-    with pytest.raises(TopicAuthorizationFailedError):
-        writer.send(JOURNAL.name, b"{}").get(WITHIN_S)
-    reader.close()
-    writer.close()
+def check_that_the_portal_has_no_kafka_login(root):
+    """Not even the login that 0.6.0 gave it, whose password file is still there."""
+    unit = read_unit(root, "garant-portal.service")
+    assert not re.search(r"GARANT_KAFKA_|kafka-password", str(unit))
+    kafka = kafka_login(root, "garant-receiver.service")
+    earlier = {"username": "garant-portal", "password_file": root / "var/lib/garant" / EARLIER_PASSWORD}
+    with pytest.raises(BrokerRefused, match="garant-portal"):
+        wait_for_broker(kafka.model_copy(update=earlier))
     without_login = {"GARANT_KAFKA_BOOTSTRAP": kafka.bootstrap, "GARANT_KAFKA_WAIT_S": "0"}
     assert "SECURITY_PROTOCOL" in garant_in(without_login)("platform", "check", "sla", status=1)
 
@@ -246,7 +246,8 @@ def test_the_guide_leads_to_three_sites_behind_caddy(root, kafka):
         f"GARANT_STATUS_{one}_PORT": str(free_port()) for one in ("ORIGIN", "HEALTH")
     }
     del own["GARANT_HOME"]
-    home.mkdir(parents=True)
+    (home / "kafka").mkdir(parents=True)
+    (home / EARLIER_PASSWORD).write_text("swordfish")
     update_settings_file(home / "garant.env", own | {"GARANT_BACKUP_TARGET": str(root / "backups")})
     write_files(root, f"localhost:{port}")
     garant = garant_in({}, str(root / "usr/local/bin/garant"))
@@ -272,7 +273,7 @@ def test_the_guide_leads_to_three_sites_behind_caddy(root, kafka):
                 [*AS_NOBODY, "cat", home / "billing.token"], capture_output=True, text=True
             )
             assert "billing.token: Permission denied" in reading.stderr
-            check_that_the_portal_only_reads_kafka(root)
+            check_that_the_portal_has_no_kafka_login(root)
             check_that_a_location_brings_the_receiver(root, web, status, own["GARANT_STATUS_API_PORT"])
 
         assert "Spree GmbH" in web.get(status).text

@@ -195,13 +195,13 @@ def open_browser(clone: Clone) -> httpx2.Client:
 
 
 def check_public_containers(clone: Clone) -> None:
-    files = "portal.token kafka/portal-password kafka/receiver-password *.token kafka/password"
+    files = "portal.token kafka/receiver-password *.token kafka/password"
     read_secrets = f"docker compose exec garant sh -c 'cd /var/lib/garant; awk 1 {files}'"
-    token, password, receivers, *others = clone.run(read_secrets).split()
-    every = {token, password, receivers, *others, PASSPHRASE}
-    assert len(every) >= 8
+    token, receivers, *others = clone.run(read_secrets).split()
+    every = {token, receivers, *others, PASSPHRASE}
+    assert len(every) >= 7
     containers = clone.containers()
-    for service, own in (("portal", {token, password}), ("receiver", {receivers}), ("status-page", set())):
+    for service, own in (("portal", {token}), ("receiver", {receivers}), ("status-page", set())):
         (mount,) = containers[service]["Mounts"]
         assert mount["Name"] != f"{clone.project}_data"
         files = f"find {mount['Destination']} -type f -exec cat {{}} +"
@@ -210,12 +210,13 @@ def check_public_containers(clone: Clone) -> None:
         assert clone.run(f"docker compose exec {service} id -u").strip() not in ("0", "10001")
         (network,) = containers[service]["NetworkSettings"]["Networks"]
         assert json.loads(clone.run(f"docker network inspect {network}"))[0]["Internal"]
-    read_kafka = (
-        "from shared.runtime.settings_file import load_settings_file; load_settings_file(); "
-        "from shared.settings import KafkaSettings; from shared.kafka.wait import wait_for_broker; "
-        "wait_for_broker(KafkaSettings())"
+    # The relay closes a connection that it does not admit, whereas Kafka waits for a request.
+    ask_kafka = (
+        'import select, socket; kafka = socket.create_connection(("garant", 9092)); '
+        'print("closed" if select.select([kafka], [], [], 3)[0] else "open")'
     )
-    clone.run(f"docker compose exec portal python -c '{read_kafka}'")
+    for service, expected in (("portal", "closed"), ("status-page", "closed"), ("receiver", "open")):
+        assert clone.run(f"docker compose exec {service} python -c '{ask_kafka}'").strip() == expected
 
 
 def test_production_has_tls_and_sign_in_and_outlives_its_volumes(
