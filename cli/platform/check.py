@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from functools import partial
 from pathlib import Path
 
@@ -141,21 +142,23 @@ def check_kafka(services: Sequence[ServiceInputs], topics_follow: bool) -> list[
     problems: dict[str, None] = {}
     missing: dict[str, None] = {}
     for inputs in services:
-        if inputs.kafka is None:
+        if (kafka := inputs.kafka) is None:
             continue
+        topics = ACCESS[inputs.service].topics if kafka.secured else TOPICS
         try:
-            wait_for_broker(inputs.kafka, report=report_waiting)
-            layout_mistakes, missing_topics = _check_layout(inputs.service, inputs.kafka)
+            wait_for_broker(kafka, report=report_waiting)
+            if (layout := describe_layout(kafka, topics)).forbidden:
+                raise permission_missing(kafka, f"use {', '.join(sorted(layout.forbidden))}")
         except BrokerUnreachable as error:
             return [str(error)]  # the others would only wait for the same error
         except OperatorError as error:
             inputs.mistakes += str(error).splitlines()
             continue
         except UNREACHABLE as error:
-            return [f"Kafka at {inputs.kafka.bootstrap} no longer answers ({error}): run this again."]
-        problems |= dict.fromkeys(layout_mistakes)
-        if inputs.kafka.secured:  # else the services create them
-            missing |= dict.fromkeys(missing_topics)
+            return [f"Kafka at {kafka.bootstrap} no longer answers ({error}): run this again."]
+        problems |= dict.fromkeys(layout_problems(kafka, layout, topics))
+        if kafka.secured:  # else the services create them
+            missing |= {name: None for name in map(kafka.topic, topics) if name not in layout.topics}
     if missing and not topics_follow:
         problems[
             f"Topics are missing: {', '.join(missing)}. Run `garant platform topics apply` as an "
@@ -164,27 +167,13 @@ def check_kafka(services: Sequence[ServiceInputs], topics_follow: bool) -> list[
     return list(problems)
 
 
-def _check_layout(service: str, kafka: KafkaSettings) -> tuple[list[str], list[str]]:
-    """Returns two lists: the problems with the service's topics, and the names of its missing topics."""
-    topics = ACCESS[service].topics if kafka.secured else TOPICS
-    layout = describe_layout(kafka, topics)
-    names = [kafka.topic(topic) for topic in topics]
-    return layout_problems(kafka, layout, topics), [name for name in names if name not in layout.topics]
-
-
 def check_watched(service: str, kafka: KafkaSettings) -> str | None:
     """Returns a warning if Kafka does not let the service read its optional topics, and otherwise None. The
     permission can be missing after an upgrade. The service still starts without these topics."""
-    if not kafka.secured or not (access := ACCESS[service]).watches:
-        return None
-    try:
-        visible = describe_layout(kafka, (*access.topics, *access.watches)).topics
-    except UNREACHABLE:
-        return None
-    hidden = [name for topic in access.watches if (name := kafka.topic(topic)) not in visible]
-    if not hidden or not visible:  # the topics may be created next
-        return None
-    return str(permission_missing(kafka, f"read {', '.join(hidden)}"))
+    with suppress(*UNREACHABLE):
+        if kafka.secured and (hidden := describe_layout(kafka, ACCESS[service].watches).forbidden):
+            return str(permission_missing(kafka, f"read {', '.join(sorted(hidden))}"))
+    return None
 
 
 def check_databases(services: Sequence[ServiceInputs]) -> None:

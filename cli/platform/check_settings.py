@@ -25,7 +25,7 @@ from services.status.page.content.config import load as load_page
 from services.support import settings as support
 from services.support.tables import SUPPORT_DATABASE
 from shared.database import DatabaseConfig
-from shared.kafka.permissions import user
+from shared.kafka.permissions import ACCESS, user
 from shared.security.tokens import PORTAL_TOKEN
 from shared.settings import HomeSettings, KafkaSettings, Settings
 
@@ -123,7 +123,8 @@ def collect_inputs(service: str, checked: Sequence[str], secrets: Secrets, sever
     """
     inputs, kind = ServiceInputs(service), SERVICE_KINDS[service]
     on_this_machine = not several and secrets.folder is None
-    inputs.kafka = _collect_mistakes(inputs, lambda: _kafka_settings(service, secrets))
+    if service in ACCESS:  # the console and the portal do not use Kafka
+        inputs.kafka = _collect_mistakes(inputs, lambda: _kafka_settings(service, secrets))
     if kind.settings is not None:
         inputs.settings = _collect_mistakes(inputs, partial(secrets.settings, service, kind.settings))
     settings: Any = inputs.settings

@@ -39,6 +39,8 @@ _OPERATION = {
     "DescribeConfigs": ACLOperation.DESCRIBE_CONFIGS,
 }
 _RESOURCE = {"topic": ResourceType.TOPIC, "group": ResourceType.GROUP}
+_SERVICES = (*ACCESS, "console", "portal")
+"""The last two need no permission, so any that an earlier release has granted them is surplus."""
 
 
 class NoAuthorizer(OperatorError):
@@ -60,7 +62,7 @@ def _read_principals(context: click.Context, option: click.Parameter, given: Seq
     for one in given:
         service, _, name = (part.strip() for part in one.partition("="))
         name = name.removeprefix("User:")
-        if service not in ACCESS or not name:
+        if service not in _SERVICES or not name:
             raise click.BadParameter(
                 f"{one!r}: write SERVICE=NAME, like billing=sa-1a2b3c. Services are {', '.join(ACCESS)}."
             )
@@ -112,7 +114,7 @@ def _print_applied(applied: AppliedGrants, total: int, dry_run: bool) -> None:
         click.echo(f"{done}: {grant.user} may {', '.join(operations)} {grant.resource} {grant.name}")
     click.echo(f"{len(applied.new)} permissions {done}, {total} in total")
     if applied.surplus:
-        click.echo("These users have permissions that no service needs. To remove them, run:")
+        click.echo("No service of this release needs these permissions. Once no older one runs, remove them:")
         for line in applied.surplus:
             click.echo(line)
 
@@ -122,9 +124,8 @@ def all_grants(settings: KafkaSettings, principals: Mapping[str, str] | None = N
     given, only these services are included, under these names. Several services may share a name."""
     by_user: dict[str, set[Grant]] = {}
     for service, name in (principals or {one: user(settings, one) for one in ACCESS}).items():
-        by_user.setdefault(name, set()).update(
-            structs.replace(grant, user=name) for grant in grants(settings, service)
-        )
+        needed = grants(settings, service) if service in ACCESS else ()
+        by_user.setdefault(name, set()).update(structs.replace(grant, user=name) for grant in needed)
     return [grant for own in by_user.values() for grant in sorted(own)]
 
 
@@ -149,10 +150,11 @@ def apply_grants(
 
     Raises PermissionMissing unless we may alter the cluster, and NoAuthorizer.
     """
+    principals = principals or {one: user(settings, one) for one in _SERVICES}
     wanted = all_grants(settings, principals)
     try:
         with open_admin(settings) as admin:
-            present = {acl for name in {grant.user for grant in wanted} for acl in _user_acls(admin, name)}
+            present = {acl for name in set(principals.values()) for acl in _user_acls(admin, name)}
             new = [grant for grant in wanted if _acl(grant) not in present]
             if new and not dry_run:
                 for _, error in admin.create_acls([_acl(grant) for grant in new])["failed"]:

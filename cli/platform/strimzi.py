@@ -47,9 +47,7 @@ QUOTAS = {
     "sla": ClientQuota(64, 128, 300),  # without a snapshot it reads its topics from the beginning
     "billing": ClientQuota(8, 32, 100),
     "support": ClientQuota(8, 32, 100),
-    "status": ClientQuota(1, 32, 100),  # reads every change at its first start
-    "console": ClientQuota(1, 8, 50),
-    "portal": ClientQuota(1, 8, 50),
+    "status": ClientQuota(1, 48, 200),  # reads every change at its first start, and replays the journal
     "invoicing": ClientQuota(1, 8, 50),
     "operator": ClientQuota(8, 1, 50),
     "auditor": ClientQuota(1, 64, 100),

@@ -983,225 +983,154 @@ operations:
     action: receive
     channel:
       $ref: '#/channels/probe.results'
-    summary: status (writing the status page, and what staff state about targets and terms) reads probe.results
+    summary: status (the status page, targets and terms, replays that explain credits, and the console's live updates)
+      reads probe.results
     tags:
     - name: status
   status.receive.probe.targets:
     action: receive
     channel:
       $ref: '#/channels/probe.targets'
-    summary: status (writing the status page, and what staff state about targets and terms) reads probe.targets
+    summary: status (the status page, targets and terms, replays that explain credits, and the console's live updates)
+      reads probe.targets
     tags:
     - name: status
   status.receive.uptime.changes:
     action: receive
     channel:
       $ref: '#/channels/uptime.changes'
-    summary: status (writing the status page, and what staff state about targets and terms) reads uptime.changes
+    summary: status (the status page, targets and terms, replays that explain credits, and the console's live updates)
+      reads uptime.changes
+    tags:
+    - name: status
+  status.receive.subscription.events:
+    action: receive
+    channel:
+      $ref: '#/channels/subscription.events'
+    summary: status (the status page, targets and terms, replays that explain credits, and the console's live updates)
+      reads subscription.events
+    tags:
+    - name: status
+  status.receive.ticket.events:
+    action: receive
+    channel:
+      $ref: '#/channels/ticket.events'
+    summary: status (the status page, targets and terms, replays that explain credits, and the console's live updates)
+      reads ticket.events
     tags:
     - name: status
   status.receive.terms.events:
     action: receive
     channel:
       $ref: '#/channels/terms.events'
-    summary: status (writing the status page, and what staff state about targets and terms) reads terms.events
+    summary: status (the status page, targets and terms, replays that explain credits, and the console's live updates)
+      reads terms.events
     tags:
     - name: status
   status.receive.sla.journal:
     action: receive
     channel:
       $ref: '#/channels/sla.journal'
-    summary: status (writing the status page, and what staff state about targets and terms) reads sla.journal
+    summary: status (the status page, targets and terms, replays that explain credits, and the console's live updates)
+      reads sla.journal
+    tags:
+    - name: status
+  status.receive.sla.months:
+    action: receive
+    channel:
+      $ref: '#/channels/sla.months'
+    summary: status (the status page, targets and terms, replays that explain credits, and the console's live updates)
+      reads sla.months
+    tags:
+    - name: status
+  status.receive.sla.credits:
+    action: receive
+    channel:
+      $ref: '#/channels/sla.credits'
+    summary: status (the status page, targets and terms, replays that explain credits, and the console's live updates)
+      reads sla.credits
+    tags:
+    - name: status
+  status.receive.sla.deadlines:
+    action: receive
+    channel:
+      $ref: '#/channels/sla.deadlines'
+    summary: status (the status page, targets and terms, replays that explain credits, and the console's live updates)
+      reads sla.deadlines
+    tags:
+    - name: status
+  status.receive.sla.quota:
+    action: receive
+    channel:
+      $ref: '#/channels/sla.quota'
+    summary: status (the status page, targets and terms, replays that explain credits, and the console's live updates)
+      reads sla.quota
     tags:
     - name: status
   status.receive.sla.projection.state:
     action: receive
     channel:
       $ref: '#/channels/sla.projection.state'
-    summary: status (writing the status page, and what staff state about targets and terms) reads sla.projection.state
+    summary: status (the status page, targets and terms, replays that explain credits, and the console's live updates)
+      reads sla.projection.state
+    tags:
+    - name: status
+  status.receive.sla.rejected:
+    action: receive
+    channel:
+      $ref: '#/channels/sla.rejected'
+    summary: status (the status page, targets and terms, replays that explain credits, and the console's live updates)
+      reads sla.rejected
     tags:
     - name: status
   status.receive.probe.locations:
     action: receive
     channel:
       $ref: '#/channels/probe.locations'
-    summary: status (writing the status page, and what staff state about targets and terms) reads probe.locations
+    summary: status (the status page, targets and terms, replays that explain credits, and the console's live updates)
+      reads probe.locations
     tags:
     - name: status
   status.receive.restore.leavers:
     action: receive
     channel:
       $ref: '#/channels/restore.leavers'
-    summary: status (writing the status page, and what staff state about targets and terms) reads restore.leavers
+    summary: status (the status page, targets and terms, replays that explain credits, and the console's live updates)
+      reads restore.leavers
     tags:
     - name: status
   status.send.probe.targets:
     action: send
     channel:
       $ref: '#/channels/probe.targets'
-    summary: status (writing the status page, and what staff state about targets and terms) writes probe.targets
+    summary: status (the status page, targets and terms, replays that explain credits, and the console's live updates)
+      writes probe.targets
     tags:
     - name: status
   status.send.uptime.changes:
     action: send
     channel:
       $ref: '#/channels/uptime.changes'
-    summary: status (writing the status page, and what staff state about targets and terms) writes uptime.changes
+    summary: status (the status page, targets and terms, replays that explain credits, and the console's live updates)
+      writes uptime.changes
     tags:
     - name: status
   status.send.terms.events:
     action: send
     channel:
       $ref: '#/channels/terms.events'
-    summary: status (writing the status page, and what staff state about targets and terms) writes terms.events
+    summary: status (the status page, targets and terms, replays that explain credits, and the console's live updates)
+      writes terms.events
     tags:
     - name: status
   status.send.restore.leavers:
     action: send
     channel:
       $ref: '#/channels/restore.leavers'
-    summary: status (writing the status page, and what staff state about targets and terms) writes restore.leavers
+    summary: status (the status page, targets and terms, replays that explain credits, and the console's live updates)
+      writes restore.leavers
     tags:
     - name: status
-  console.receive.probe.results:
-    action: receive
-    channel:
-      $ref: '#/channels/probe.results'
-    summary: console (the staff's pages, which reload when something changes, and explain credits by a replay) reads
-      probe.results
-    tags:
-    - name: console
-  console.receive.probe.targets:
-    action: receive
-    channel:
-      $ref: '#/channels/probe.targets'
-    summary: console (the staff's pages, which reload when something changes, and explain credits by a replay) reads
-      probe.targets
-    tags:
-    - name: console
-  console.receive.uptime.changes:
-    action: receive
-    channel:
-      $ref: '#/channels/uptime.changes'
-    summary: console (the staff's pages, which reload when something changes, and explain credits by a replay) reads
-      uptime.changes
-    tags:
-    - name: console
-  console.receive.subscription.events:
-    action: receive
-    channel:
-      $ref: '#/channels/subscription.events'
-    summary: console (the staff's pages, which reload when something changes, and explain credits by a replay) reads
-      subscription.events
-    tags:
-    - name: console
-  console.receive.ticket.events:
-    action: receive
-    channel:
-      $ref: '#/channels/ticket.events'
-    summary: console (the staff's pages, which reload when something changes, and explain credits by a replay) reads
-      ticket.events
-    tags:
-    - name: console
-  console.receive.terms.events:
-    action: receive
-    channel:
-      $ref: '#/channels/terms.events'
-    summary: console (the staff's pages, which reload when something changes, and explain credits by a replay) reads
-      terms.events
-    tags:
-    - name: console
-  console.receive.sla.journal:
-    action: receive
-    channel:
-      $ref: '#/channels/sla.journal'
-    summary: console (the staff's pages, which reload when something changes, and explain credits by a replay) reads
-      sla.journal
-    tags:
-    - name: console
-  console.receive.sla.months:
-    action: receive
-    channel:
-      $ref: '#/channels/sla.months'
-    summary: console (the staff's pages, which reload when something changes, and explain credits by a replay) reads
-      sla.months
-    tags:
-    - name: console
-  console.receive.sla.credits:
-    action: receive
-    channel:
-      $ref: '#/channels/sla.credits'
-    summary: console (the staff's pages, which reload when something changes, and explain credits by a replay) reads
-      sla.credits
-    tags:
-    - name: console
-  console.receive.sla.deadlines:
-    action: receive
-    channel:
-      $ref: '#/channels/sla.deadlines'
-    summary: console (the staff's pages, which reload when something changes, and explain credits by a replay) reads
-      sla.deadlines
-    tags:
-    - name: console
-  console.receive.sla.quota:
-    action: receive
-    channel:
-      $ref: '#/channels/sla.quota'
-    summary: console (the staff's pages, which reload when something changes, and explain credits by a replay) reads
-      sla.quota
-    tags:
-    - name: console
-  console.receive.sla.projection.state:
-    action: receive
-    channel:
-      $ref: '#/channels/sla.projection.state'
-    summary: console (the staff's pages, which reload when something changes, and explain credits by a replay) reads
-      sla.projection.state
-    tags:
-    - name: console
-  console.receive.sla.rejected:
-    action: receive
-    channel:
-      $ref: '#/channels/sla.rejected'
-    summary: console (the staff's pages, which reload when something changes, and explain credits by a replay) reads
-      sla.rejected
-    tags:
-    - name: console
-  portal.receive.probe.results:
-    action: receive
-    channel:
-      $ref: '#/channels/probe.results'
-    summary: portal (the customers' pages, which explain credits by a replay) reads probe.results
-    tags:
-    - name: portal
-  portal.receive.sla.journal:
-    action: receive
-    channel:
-      $ref: '#/channels/sla.journal'
-    summary: portal (the customers' pages, which explain credits by a replay) reads sla.journal
-    tags:
-    - name: portal
-  portal.receive.sla.credits:
-    action: receive
-    channel:
-      $ref: '#/channels/sla.credits'
-    summary: portal (the customers' pages, which explain credits by a replay) reads sla.credits
-    tags:
-    - name: portal
-  portal.receive.sla.projection.state:
-    action: receive
-    channel:
-      $ref: '#/channels/sla.projection.state'
-    summary: portal (the customers' pages, which explain credits by a replay) reads sla.projection.state
-    tags:
-    - name: portal
-  portal.receive.sla.rejected:
-    action: receive
-    channel:
-      $ref: '#/channels/sla.rejected'
-    summary: portal (the customers' pages, which explain credits by a replay) reads sla.rejected
-    tags:
-    - name: portal
   invoicing.receive.billing.credits:
     action: receive
     channel:

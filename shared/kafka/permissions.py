@@ -129,26 +129,14 @@ ACCESSES = (
     ),
     Access(
         "status",
-        "writing the status page, and what staff state about targets and terms",
-        reads=(PROBE_RESULTS, PROBE_TARGETS, UPTIME_CHANGES, TERMS_EVENTS, JOURNAL),
-        writes=(PROBE_TARGETS, UPTIME_CHANGES, TERMS_EVENTS, LEAVERS),
-        watches=(SLA_STATE, PROBE_LOCATIONS, LEAVERS),
-        can_lack=(LEAVERS,),
-    ),
-    Access(
-        "console",
-        "the staff's pages, which reload when something changes, and explain credits by a replay",
+        "the status page, targets and terms, replays that explain credits, and the console's live updates",
         reads=(
             *(PROBE_RESULTS, PROBE_TARGETS, UPTIME_CHANGES, SUBSCRIPTION_EVENTS, TICKET_EVENTS, TERMS_EVENTS),
-            *(JOURNAL, MONTHS, CREDITS, DEADLINES, QUOTA, SLA_STATE),
+            *(JOURNAL, MONTHS, CREDITS, DEADLINES, QUOTA),
         ),
-        watches=(REJECTED,),
-    ),
-    Access(
-        "portal",
-        "the customers' pages, which explain credits by a replay",
-        reads=(PROBE_RESULTS, JOURNAL, CREDITS, SLA_STATE),
-        watches=(REJECTED,),
+        writes=(PROBE_TARGETS, UPTIME_CHANGES, TERMS_EVENTS, LEAVERS),
+        watches=(SLA_STATE, REJECTED, PROBE_LOCATIONS, LEAVERS),
+        can_lack=(LEAVERS,),
     ),
     Access(
         "invoicing",

@@ -62,6 +62,7 @@ class BrokerLayout(Struct, frozen=True):
 
     brokers: int
     topics: dict[str, TopicLayout]
+    forbidden: tuple[str, ...] = ()  # the topics that we may not describe, whether they exist or not
 
 
 def topic_config(topic: Topic, replication: int = 1) -> dict[str, str]:
@@ -163,6 +164,7 @@ def describe_layout(settings: KafkaSettings, topics: Sequence[Topic] = TOPICS) -
             for topic in described
             if topic["error_code"] == 0
         },
+        tuple(one["topic"] for one in described if one["error_code"] == TopicAuthorizationFailedError.errno),
     )
 
 

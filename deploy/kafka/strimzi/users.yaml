@@ -509,7 +509,7 @@ metadata:
     strimzi.io/cluster: garant
     app.kubernetes.io/part-of: garant
   annotations:
-    garant.ch/what: writing the status page, and what staff state about targets and terms
+    garant.ch/what: the status page, targets and terms, replays that explain credits, and the console's live updates
 spec:
   authentication:
     type: scram-sha-512
@@ -549,76 +549,6 @@ spec:
       operations:
       - Read
       - Write
-      host: '*'
-    - type: allow
-      resource:
-        type: topic
-        name: sla.journal
-        patternType: literal
-      operations:
-      - Read
-      host: '*'
-    - type: allow
-      resource:
-        type: topic
-        name: sla.projection.state
-        patternType: literal
-      operations:
-      - Read
-      host: '*'
-    - type: allow
-      resource:
-        type: topic
-        name: terms.events
-        patternType: literal
-      operations:
-      - Read
-      - Write
-      host: '*'
-    - type: allow
-      resource:
-        type: topic
-        name: uptime.changes
-        patternType: literal
-      operations:
-      - Read
-      - Write
-      host: '*'
-  quotas:
-    producerByteRate: 1048576
-    consumerByteRate: 33554432
-    requestPercentage: 100
----
-apiVersion: kafka.strimzi.io/v1
-kind: KafkaUser
-metadata:
-  name: garant-console
-  labels:
-    strimzi.io/cluster: garant
-    app.kubernetes.io/part-of: garant
-  annotations:
-    garant.ch/what: the staff's pages, which reload when something changes, and explain credits by a replay
-spec:
-  authentication:
-    type: scram-sha-512
-  authorization:
-    type: simple
-    acls:
-    - type: allow
-      resource:
-        type: topic
-        name: probe.results
-        patternType: literal
-      operations:
-      - Read
-      host: '*'
-    - type: allow
-      resource:
-        type: topic
-        name: probe.targets
-        patternType: literal
-      operations:
-      - Read
       host: '*'
     - type: allow
       resource:
@@ -691,6 +621,7 @@ spec:
         patternType: literal
       operations:
       - Read
+      - Write
       host: '*'
     - type: allow
       resource:
@@ -707,71 +638,12 @@ spec:
         patternType: literal
       operations:
       - Read
+      - Write
       host: '*'
   quotas:
     producerByteRate: 1048576
-    consumerByteRate: 8388608
-    requestPercentage: 50
----
-apiVersion: kafka.strimzi.io/v1
-kind: KafkaUser
-metadata:
-  name: garant-portal
-  labels:
-    strimzi.io/cluster: garant
-    app.kubernetes.io/part-of: garant
-  annotations:
-    garant.ch/what: the customers' pages, which explain credits by a replay
-spec:
-  authentication:
-    type: scram-sha-512
-  authorization:
-    type: simple
-    acls:
-    - type: allow
-      resource:
-        type: topic
-        name: probe.results
-        patternType: literal
-      operations:
-      - Read
-      host: '*'
-    - type: allow
-      resource:
-        type: topic
-        name: sla.credits
-        patternType: literal
-      operations:
-      - Read
-      host: '*'
-    - type: allow
-      resource:
-        type: topic
-        name: sla.journal
-        patternType: literal
-      operations:
-      - Read
-      host: '*'
-    - type: allow
-      resource:
-        type: topic
-        name: sla.projection.state
-        patternType: literal
-      operations:
-      - Read
-      host: '*'
-    - type: allow
-      resource:
-        type: topic
-        name: sla.rejected
-        patternType: literal
-      operations:
-      - Read
-      host: '*'
-  quotas:
-    producerByteRate: 1048576
-    consumerByteRate: 8388608
-    requestPercentage: 50
+    consumerByteRate: 50331648
+    requestPercentage: 200
 ---
 apiVersion: kafka.strimzi.io/v1
 kind: KafkaUser

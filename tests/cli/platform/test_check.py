@@ -14,6 +14,7 @@ from cli.platform.check import check_databases
 from cli.platform.check_settings import SERVICE_KINDS, Secrets, ServiceInputs, collect_inputs, list_services
 from services.billing.tables import BILLING_DATABASE
 from shared.database import migrate, open_engine
+from shared.kafka.permissions import ACCESS
 from tests.cli.kit.running import run
 from tests.kit.databases import KINDS as DATABASES
 from tests.kit.databases import empty_url
@@ -33,7 +34,8 @@ def mounted(tmp_path: Path, clean_environment: pytest.MonkeyPatch) -> Path:
     clean_environment.setenv("GARANT_KAFKA_SECURITY_PROTOCOL", "SASL_SSL")
     folder = tmp_path / "secrets"
     for service, kind in SERVICE_KINDS.items():
-        put(folder, service, "kafka-password", f"{SECRET}-{service}")
+        if service in ACCESS:
+            put(folder, service, "kafka-password", f"{SECRET}-{service}")
         if kind.database is not None:
             put(folder, service, "database-url", f"postgresql://{service}:{SECRET}@db/{service}")
         if kind.token is not None:
@@ -102,7 +104,7 @@ def test_every_secret_missing_is_every_line(clean_environment: pytest.MonkeyPatc
     clean_environment.setenv("GARANT_KAFKA_SECURITY_PROTOCOL", "SASL_SSL")
     found = mistakes(tmp_path / "nothing", several=True)
     assert {service: len(lines) for service, lines in found.items()} == {
-        **{"sla": 1, "console": 1, "portal": 2, "receiver": 1, "probe": 1},
+        **{"sla": 1, "portal": 1, "receiver": 1, "probe": 1},
         **{"billing": 3, "support": 3, "status": 3},
     }
 

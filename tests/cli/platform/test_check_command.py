@@ -11,6 +11,7 @@ from kafka import KafkaAdminClient
 from kafka.admin import NewTopic
 
 from cli.platform.check_settings import SERVICE_KINDS
+from shared.kafka.permissions import ACCESS
 from shared.kafka.security import blocking_arguments
 from shared.kafka.topic_admin import describe_layout, ensure_topics
 from shared.settings import KafkaSettings
@@ -31,8 +32,9 @@ class PreparedPlatform:
         self.secure, self.prefix, self.folder = secure, prefix, folder
         self.super_user = secure.super_user(prefix)
         for service, kind in SERVICE_KINDS.items():
-            secure.create_user(service, prefix, f"{PASSWORD}-{service}")
-            self.put_secret(service, "kafka-password", f"{PASSWORD}-{service}")
+            if service in ACCESS:
+                secure.create_user(service, prefix, f"{PASSWORD}-{service}")
+                self.put_secret(service, "kafka-password", f"{PASSWORD}-{service}")
             if kind.database is not None:
                 self.put_secret(service, "database-url", urls[service])
             if kind.token is not None:

@@ -43,9 +43,11 @@ def test_all_but_the_receiver_works_without_them(secure: SecureKafka, tmp_path: 
     with migrated_database("sqlite", tmp_path, BILLING_DATABASE):
         assert garant("auditor", "verify").output.startswith("Everything agrees.")
     (missing,) = garant("receiver", "platform", "check", "receiver").errors
-    assert f"Topics are missing: {TOPIC}. " in missing
+    assert f"garant-receiver to use {TOPIC}. " in missing
 
     secure.grant_permissions(PREFIX)
+    (missing,) = garant("receiver", "platform", "check", "receiver").errors
+    assert f"Topics are missing: {TOPIC}. " in missing
     assert "1 topics created" in garant("admin", "platform", "topics", "apply").output
     eventually(lambda: TOPIC in describe_layout(super_user).topics)
     assert garant("receiver", "platform", "check", "receiver").errors == []

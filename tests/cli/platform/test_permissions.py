@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import ast
+import json
 import re
 from pathlib import Path
 
 import pytest
+from click.testing import CliRunner
 
-from cli.platform.permissions import acl_commands, all_grants
+from cli.platform.permissions import acl_commands, all_grants, permissions
 from shared import topics
 from shared.kafka.permissions import ACCESS, ACCESSES, Access, Grant, grants
 from shared.settings import KafkaSettings
@@ -21,7 +23,8 @@ PAGE = ROOT / "docs" / "operations" / "kafka.md"
 def imported_topics(service: str) -> set[str]:
     """The names of the topics that the service's code imports from the registry."""
     names: set[str] = set()
-    for path in (ROOT / "services" / service).rglob("*.py"):
+    folders = (service, "audit") if service == "status" else (service,)  # its process serves the audit
+    for path in (path for folder in folders for path in (ROOT / "services" / folder).rglob("*.py")):
         for node in ast.walk(ast.parse(path.read_text())):
             if isinstance(node, ast.ImportFrom) and node.module == "shared.topics":
                 found = [getattr(topics, alias.name) for alias in node.names]
@@ -44,14 +47,14 @@ def test_a_service_may_use_exactly_the_topics_that_its_code_names(service: str) 
 
 
 def test_only_the_sla_service_writes_the_journal_and_the_projections_states() -> None:
-    """Auditors read them for the archive, the console and the portal for the proof of a credit, the status
-    service for the verdict on terms and customers' figures, and support for what was rejected."""
+    """Auditors read them for the archive, the status service for the proof of a credit, the verdict on terms
+    and customers' figures, and support for what was rejected."""
     readers = {topic: [a.service for a in ACCESSES if topic in a.reads + a.watches] for topic in TOPICS}
     for topic in (JOURNAL, UPTIME_STATE, SLA_STATE):
         assert [access.service for access in ACCESSES if topic in access.writes] == ["sla"]
         replaying = {
-            JOURNAL: ["console", "portal", "status", "support"],
-            SLA_STATE: ["console", "portal", "status"],
+            JOURNAL: ["status", "support"],
+            SLA_STATE: ["status"],
             UPTIME_STATE: [],
         }[topic]
         assert sorted(readers[topic]) == sorted(["sla", "auditor", *replaying])
@@ -71,6 +74,14 @@ def test_only_these_topics_have_several_writers() -> None:
 def test_an_auditor_writes_no_topic_and_an_admin_reads_nothing() -> None:
     assert (ACCESS["auditor"].writes, ACCESS["auditor"].groups) == ((), ("archive",))
     assert (ACCESS["admin"].writes, ACCESS["admin"].reads, ACCESS["admin"].creates) == ((), (), TOPICS)
+
+
+def test_the_console_and_the_portal_get_no_permission_even_if_a_script_still_names_them() -> None:
+    assert not {"console", "portal"} & ACCESS.keys()
+    listing = ("--json", "--principal", "console=sa-1", "--principal", "portal=sa-2")
+    for more, users in (((), set()), (("--principal", "probe=sa-3"), {"sa-3"})):
+        listed = CliRunner().invoke(permissions, [*listing, *more])
+        assert {row["user"] for row in json.loads(listed.stdout)} == users
 
 
 def test_every_name_has_the_prefix_of_the_installation() -> None:
