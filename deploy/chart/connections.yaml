@@ -41,15 +41,13 @@ connections:
   - {from: status-public, to: status, ports: [28089]}
   # The figures of monthly statements.
   - {from: billing, to: status, ports: [28088]}
-  # The console calls the other services.
-  - {from: console, to: kafka, when: console}
+  # The console calls the other services. Neither it nor the portal reaches Kafka.
   - {from: console, to: sla, ports: [28082], when: console}
   - {from: console, to: billing, ports: [28083], when: console}
   - {from: console, to: support, ports: [28084], when: console}
   - {from: console, to: status, ports: [28088], when: console}
   - {from: console, to: identityProvider, when: console.oidc}
   # The portal's token opens only the routes below /portal.
-  - {from: portal, to: kafka, when: portal}
   - {from: portal, to: billing, ports: [28083], when: portal}
   - {from: portal, to: support, ports: [28084], when: portal}
   - {from: portal, to: status, ports: [28088], when: portal}

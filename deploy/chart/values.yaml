@@ -66,8 +66,6 @@ kafka:
       billing: ""
       support: ""
       status: ""
-      console: ""
-      portal: ""
       receiver: ""
       probe: ""
       auditor: ""
@@ -97,8 +95,6 @@ kafka:
       billing: ""
       support: ""
       status: ""
-      console: ""
-      portal: ""
       receiver: ""
       probe: ""
       auditor: ""
@@ -117,8 +113,8 @@ database:
   caKey: ca.crt
 
 # Secrets of a production installation, one for each service, made by you (or by externalSecrets below). Keys:
-# `kafka-password` (with SASL), `database-url` and `token` (billing, support, status), `imap-password` and `smtp-password`
-# (support, where it logs in).
+# `kafka-password` (with SASL, for all but the console and the portal), `database-url` and `token` (billing, support,
+# status), `imap-password` and `smtp-password` (support, where it logs in).
 secrets:
   # -- Secret of the SLA service: `kafka-password`.
   sla: ""
@@ -128,9 +124,9 @@ secrets:
   support: ""
   # -- Secret of the status service: `kafka-password`, `database-url`, `token`; for a heartbeat also `heartbeat-url`.
   status: ""
-  # -- Secret of the console: `kafka-password`, `session-key` (40 random characters), and with an identity provider `oidc-client-secret`.
+  # -- Secret of the console: `session-key` (40 random characters), and with an identity provider `oidc-client-secret`.
   console: ""
-  # -- Secret of the portal, if there is one: `kafka-password`, `token`. Billing, support and the status service read its `token`, too.
+  # -- Secret of the portal, if there is one: `token`. Billing, support and the status service read it, too.
   portal: ""
   # -- Secret of the receiver, if it is enabled: `kafka-password`.
   receiver: ""
@@ -246,8 +242,9 @@ status:
   priorityClassName: ""
   terminationGracePeriodSeconds: 60
   resources:
-    requests: {cpu: 50m, memory: 160Mi}
-    limits: {memory: 1Gi}
+    # -- Also for the worker processes that replay the journal: docs/operations/sizing.md#memory.
+    requests: {cpu: 50m, memory: 256Mi}
+    limits: {memory: 1536Mi}
   public:
     # -- The pods that serve the page to visitors, behind the Service `RELEASE-status-public`. 0 is status.replicas. They
     # have the nodeSelector, tolerations and priorityClassName of status.
@@ -288,7 +285,7 @@ console:
   terminationGracePeriodSeconds: 30
   resources:
     requests: {cpu: 50m, memory: 128Mi}
-    limits: {memory: 512Mi}
+    limits: {memory: 384Mi}
 
 portal:
   replicas: 1
@@ -306,7 +303,7 @@ portal:
   terminationGracePeriodSeconds: 30
   resources:
     requests: {cpu: 50m, memory: 128Mi}
-    limits: {memory: 512Mi}
+    limits: {memory: 384Mi}
 
 receiver:
   # -- Whether staff can add locations: agents and other monitors that report over HTTPS.

@@ -1,5 +1,10 @@
 {{/* Who a pod is to Kafka with SASL: (dict "root" $ "user" "billing"). */}}
 
+{{/* "true" unless the component of this name is the console or the portal, which call only the services' APIs. */}}
+{{- define "garant.usesKafka" -}}
+{{- if not (has . (list "console" "portal")) }}true{{ end -}}
+{{- end -}}
+
 {{/* kafka.security.oauth as JSON; takes the root. `helm upgrade --reuse-values` leaves out keys that are new. */}}
 {{- define "garant.kafkaOauthValues" -}}
 {{ merge (dict) (.Values.kafka.security.oauth | default dict) (dict "extensions" dict "serviceExtensions" dict) | toJson }}
@@ -79,7 +84,7 @@ kafka-oauth-extensions: {{ . | quote }}
 
 {{/* The same for all users, as data of the preflight's ConfigMap. */}}
 {{- define "garant.preflightKafkaData" -}}
-{{- range $user := list "admin" "auditor" "billing" "console" "portal" "probe" "receiver" "sla" "status" "support" }}
+{{- range $user := list "admin" "auditor" "billing" "probe" "receiver" "sla" "status" "support" }}
 {{- range $key, $value := include "garant.kafkaLoginValues" (dict "root" $ "user" $user) | fromYaml }}
 {{ $user }}.{{ $key }}: {{ $value | quote }}
 {{- end }}

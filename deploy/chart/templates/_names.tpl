@@ -36,7 +36,7 @@ defaults of the portal and the receiver, so they are here once more. */}}
 {{- if eq .component "status-public" -}}
 {{- $values = include "garant.statusPublicValues" .root | fromJson -}}
 {{- else if has .component (list "portal" "receiver") -}}
-{{- $resources := dict "requests" (dict "cpu" "50m" "memory" "128Mi") "limits" (dict "memory" "512Mi") -}}
+{{- $resources := dict "requests" (dict "cpu" "50m" "memory" "128Mi") "limits" (dict "memory" (ternary "384Mi" "512Mi" (eq .component "portal"))) -}}
 {{- range $key, $value := dict "replicas" 1 "terminationGracePeriodSeconds" 30 "resources" $resources -}}
 {{- if not (hasKey $values $key) }}{{ $_ := set $values $key $value }}{{ end -}}
 {{- end -}}

@@ -92,13 +92,13 @@ topologySpreadConstraints:
 
 {{/* Probes over HTTP on the port called "http". Liveness is that the loop advances, readiness that what it needs is
 restored and reachable; for the status page only that it has a page to show, since customers look when something is
-away. Start-up may take as long as a service waits for Kafka, and a minute. */}}
+away. Start-up may take as long as a service waits for Kafka, and a minute; without Kafka, two minutes. */}}
 {{- define "garant.probes" -}}
 startupProbe:
   httpGet: {path: /live, port: http}
   periodSeconds: 2
   timeoutSeconds: 2
-  failureThreshold: {{ div (add (int .root.Values.kafka.waitSeconds) 60) 2 }}
+  failureThreshold: {{ if include "garant.usesKafka" .component }}{{ div (add (int .root.Values.kafka.waitSeconds) 60) 2 }}{{ else }}60{{ end }}
 livenessProbe:
   httpGet: {path: /live, port: http}
   periodSeconds: 10
@@ -158,8 +158,10 @@ annotations:
 
 {{/* Kafka, tracing, logs and what the operator adds, for every service. */}}
 {{- define "garant.commonEnv" -}}
+{{- if include "garant.usesKafka" .component }}
 {{ include "garant.kafkaEnv" . }}
 - {name: GARANT_DATABASE_WAIT_S, value: {{ .root.Values.database.waitSeconds | quote }}}
+{{- end }}
 - {name: GARANT_LOG_LEVEL, value: {{ .root.Values.logLevel | quote }}}
 {{- if not (has .component (list "portal" "receiver")) }}{{ include "garant.otlpEnv" . }}{{ end }}
 {{ include "garant.extraEnv" .values }}
@@ -168,7 +170,7 @@ annotations:
 {{- define "garant.mounts" -}}
 - {name: home, mountPath: /var/lib/garant}
 - {name: tmp, mountPath: /tmp}
-{{- include "garant.kafkaMounts" . }}
+{{- if include "garant.usesKafka" .component }}{{ include "garant.kafkaMounts" . }}{{ end }}
 {{- end -}}
 
 {{- define "garant.volumes" -}}
@@ -176,7 +178,7 @@ annotations:
   emptyDir:
     sizeLimit: 1Gi
 {{ include "garant.tmpVolume" . }}
-{{- include "garant.kafkaVolumes" . }}
+{{- if include "garant.usesKafka" .component }}{{ include "garant.kafkaVolumes" . }}{{ end }}
 {{- end -}}
 
 {{- define "garant.tmpVolume" -}}

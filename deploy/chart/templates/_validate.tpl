@@ -243,7 +243,7 @@ certManager.kafka is true, but kafka.security.protocol is {{ $v.kafka.security.p
 {{- define "garant.secretKeys" -}}
 {{- $v := .root.Values -}}
 {{- $keys := list -}}
-{{- if hasPrefix "SASL_" $v.kafka.security.protocol }}{{ $keys = append $keys (include "garant.kafkaSecretKey" .) }}{{ end -}}
+{{- if and (include "garant.usesKafka" .component) (hasPrefix "SASL_" $v.kafka.security.protocol) }}{{ $keys = append $keys (include "garant.kafkaSecretKey" .) }}{{ end -}}
 {{- if has .component (list "billing" "support" "status") }}{{ $keys = concat $keys (list "database-url" "token") }}{{ end -}}
 {{- if eq .component "console" }}{{ $keys = append $keys "session-key" }}{{ end -}}
 {{- if and (eq .component "console") $v.console.oidc.issuer }}{{ $keys = append $keys "oidc-client-secret" }}{{ end -}}
@@ -290,9 +290,9 @@ secrets:
   - {value: database.caSecret, name: {{ $v.database.caSecret }}, keys: [{{ $v.database.caKey | quote }}]}
 {{- end }}
 {{- if eq $v.kafka.security.protocol "SSL" }}
-{{- $optional := dict "auditor" (or $v.verify.schedule $v.archive.location) "console" (include "garant.console" .) "portal" (include "garant.portal" .) "receiver" ($v.receiver).enabled }}
+{{- $optional := dict "auditor" (or $v.verify.schedule $v.archive.location) "receiver" ($v.receiver).enabled }}
 {{- range $service, $_ := $v.kafka.security.certSecrets }}
-{{- $used := dig $service true $optional }}
+{{- $used := and (include "garant.usesKafka" $service) (dig $service true $optional) }}
 {{- if and $used (ternary $v.kafka.topics.apply (not $v.certManager.kafka) (eq $service "admin")) }}
   - {value: kafka.security.certSecrets.{{ $service }}, name: {{ include "garant.kafkaCert" (dict "root" $ "user" $service) }}, keys: [tls.crt, tls.key]}
 {{- end }}

@@ -150,7 +150,8 @@ def differences(whole: Any, part: Any, values: Any, path: str = "") -> list[str]
     if part.get("type") != "object" or "properties" not in part:
         return []
     assert part["additionalProperties"] is False, path
-    wanted, given = set(part["properties"]) - {"global"}, set(values)
+    ignored = {name for name, one in part["properties"].items() if one.get("deprecated")}  # in old files
+    wanted, given = set(part["properties"]) - {"global"} - ignored, set(values)
     found = [f"{path}.{name}" for name in wanted ^ given]
     for name in sorted(wanted & given):
         if isinstance(values[name], dict) and name != "settings":

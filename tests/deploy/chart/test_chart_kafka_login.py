@@ -113,3 +113,35 @@ def test_a_token_in_the_secret_is_mounted_in_place_of_the_password():
 )
 def test_half_of_oauth_is_refused(value, told):
     assert told in refusal("production", "--set", f"kafka.security.{value}")
+
+
+FRONT_ENDS = (
+    "console.emailSignIn=true,console.publicUrl=https://staff.example.ch,secrets.console=console,"
+    "portal.publicUrl=https://my.example.ch,secrets.portal=portal"
+)
+
+
+@pytest.mark.parametrize("values", [("trial",), ("everything",), ("production", "--set", FRONT_ENDS)])
+def test_the_console_and_the_portal_have_nothing_of_kafka(values):
+    objects = render(*values)
+    for name in ("console", "portal"):
+        own = [one for one in objects if one["metadata"]["name"].startswith(f"garant-{name}")]
+        assert {"Deployment", "NetworkPolicy"} <= {one["kind"] for one in own}
+        assert "kafka" not in str(own).lower()
+        egress = named(objects, "NetworkPolicy", f"garant-{name}")["spec"]["egress"]
+        assert not {9092, 9093} & {port["port"] for rule in egress for port in rule["ports"]}
+        assert [path for path in preflight_files(objects) if path.startswith(f"{name}/")] in (
+            [],
+            ["portal/token"],
+        )
+
+
+@pytest.mark.parametrize(
+    "login", ["usernames.{}=ABCD", "certSecrets.{}=certificate", "oauth.serviceExtensions.{}.pool=one"]
+)
+def test_values_that_name_a_login_for_the_console_or_the_portal_change_nothing(login):
+    oauth = "kafka.security.saslMechanism=OAUTHBEARER,kafka.security.oauth.tokenInSecret=true"
+    security = "kafka.security.protocol=SSL" if login.startswith("cert") else oauth
+    values = ("production", "--set", f"{FRONT_ENDS},{security}")
+    earlier = ",".join(f"kafka.security.{login.format(name)}" for name in ("console", "portal"))
+    assert render(*values, "--set", earlier) == render(*values)

@@ -70,7 +70,7 @@ MISTAKES = [
     (TRIAL, ["console.oidc.issuer=https://login.example.ch"], "console.oidc.issuer is set, but a trial"),
     (TRIAL, ["console.publicUrl=https://localhost.example.ch"], "a trial has no passwords: remove it"),
     (TRIAL, ["httpRoute.console.hostnames[0]=garant.example.ch"], "nobody has to sign in: set console.oidc"),
-    (PRODUCTION, ["portal.publicUrl=https://my.example.ch"], "Secret with kafka-password, token"),
+    (PRODUCTION, ["portal.publicUrl=https://my.example.ch"], "name the Secret with token"),
     (PRODUCTION, ["secrets.portal=portal"], "without portal.publicUrl there is no portal"),
     (PRODUCTION, ["portal.publicUrl=https://my.example.ch", "secrets.portal=billing"], "one of its own"),
     (PRODUCTION, ["receiver.enabled=true"], "secrets.receiver is empty: name the Secret with kafka-password"),

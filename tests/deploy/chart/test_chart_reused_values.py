@@ -33,7 +33,6 @@ NEWER = (
     *(f"httpRoute.{route}.parentRefs" for route in ("status", "billing", "support", "statusApi", "console")),
     "secrets.portal",
     "externalSecrets.keys.portal",
-    "kafka.security.certSecrets.portal",
 )
 """The keys that 0.1.0 does not have."""
 KAFKA_OAUTH = "kafka.security.saslMechanism=OAUTHBEARER,kafka.security.oauth.tokenUrl=https://id.example/t"

@@ -83,7 +83,7 @@ def test_a_trial_s_secrets_are_made_up_and_are_what_its_pods_ask_for() -> None:
 def test_a_service_logs_in_as_itself_and_sees_its_own_secret_only(values: str) -> None:
     prefix, protocol = ("", "SASL_SSL") if values == "production" else ("eu-", "SSL")
     for name, pod in pods(render(values)):
-        if component(pod) not in ("sla", "billing", "support", "status", "console", "portal", "probe"):
+        if component(pod) not in ("sla", "billing", "support", "status", "probe"):
             continue
         container = pod["spec"]["containers"][0]
         env = {one["name"]: one.get("value") for one in container["env"]}

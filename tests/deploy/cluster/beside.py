@@ -120,7 +120,7 @@ class Beside:
 
     def secret(self, service: str) -> dict[str, Any]:
         """The Secret of one of Garant's services, for its namespace."""
-        data = {"kafka-password": self.passwords[service]}
+        data = {"kafka-password": self.passwords[service]} if service in self.passwords else {}
         if service in ON_POSTGRES:
             data |= {"database-url": self._url(service), "token": self._tokens[service]}
         if service == "support":

@@ -17,6 +17,7 @@ staff = {"BILLING": "/subscriptions", "SUPPORT": "/tickets", "STATUS": "/inciden
 print(json.dumps({
     "secrets": sorted(name for name in os.environ if name.endswith(("_TOKEN", "_KEY", "_DATABASE_URL"))
                       and name.startswith("GARANT_")),
+    "kafka": sorted(name for name in os.environ if name.startswith("GARANT_KAFKA_")),
     "staff": {service: status(service, path) for service, path in staff.items()},
     "own": {service: status(service, "/portal/no-such-route") for service in staff},
 }))
@@ -24,6 +25,7 @@ print(json.dumps({
 """A program for the pod. A token is checked before the route is looked for, so 404 says that it was taken."""
 CONFINED = {
     "secrets": ["GARANT_PORTAL_TOKEN"],
+    "kafka": [],
     "staff": {"BILLING": 401, "SUPPORT": 401, "STATUS": 401},
     "own": {"BILLING": 404, "SUPPORT": 404, "STATUS": 404},
 }

@@ -40,6 +40,11 @@ BREAKS = {
     "route status GET /alerts: has lost query:ibans": "ibans",
     "setting GARANT_BILLING_REQUIRE_SELLER: is gone": "GARANT_BILLING_REQUIRE_SELLER",
     "chart schema.billing.settings: has lost GARANT_BILLING_REQUIRE_SELLER": "GARANT_BILLING_REQUIRE_SELLER",
+    **{
+        f"chart values.{value}: has lost {service}": value
+        for value in ("kafka.security.usernames", "kafka.security.certSecrets")
+        for service in ("console", "portal")
+    },
 }
 """What the last release offered and this work tree does not, with the name that the changelog must have."""
 

@@ -66,7 +66,9 @@ volumes:
       defaultMode: 0440
       sources:
         {{- range $service := $services }}
+        {{- if include "garant.usesKafka" $service }}
         {{- include "garant.preflightKafkaSources" (dict "root" $root "user" $service) | nindent 8 }}
+        {{- end }}
         {{- if not (has $service (list "sla" "probe" "console" "receiver")) }}
         - secret:
             name: {{ include "garant.secret" (dict "root" $root "component" $service) }}
@@ -89,7 +91,7 @@ volumes:
               {{- end }}
               {{- end }}
         {{- end }}
-        {{- if eq (include "garant.kafkaProtocol" $root) "SSL" }}
+        {{- if and (include "garant.usesKafka" $service) (eq (include "garant.kafkaProtocol" $root) "SSL") }}
         - secret:
             name: {{ include "garant.kafkaCert" (dict "root" $root "user" $service) }}
             optional: true

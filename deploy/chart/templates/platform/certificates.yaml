@@ -25,7 +25,7 @@ spec:
     {{- toYaml $manager.issuerRef | nindent 4 }}
 {{- end }}
 {{- if and $manager.kafka (eq (include "garant.kafkaProtocol" .) "SSL") }}
-{{- range $service := concat (list "sla" "billing" "support" "status" "probe" "auditor") (include "garant.frontEnds" $root | fromJsonArray) }}
+{{- range $service := list "sla" "billing" "support" "status" "probe" "auditor" (and (.Values.receiver).enabled "receiver") | compact }}
 ---
 # The user on the log is the certificate's common name (docs/operations/kafka.md).
 apiVersion: cert-manager.io/v1
