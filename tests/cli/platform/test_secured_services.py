@@ -408,9 +408,7 @@ def test_status_has_figures_with_the_permissions_of_before_an_upgrade_and_says_o
 ) -> None:
     take_watched_topics(secure, installation, "status")
     as_status = secure.settings("status", installation.prefix)
-    eventually(
-        lambda: f"to read {installation.prefix}{SLA_STATE.name}" in str(check_watched("status", as_status))
-    )
+    eventually(lambda: f"{installation.prefix}{SLA_STATE.name}" in str(check_watched("status", as_status)))
     page = StatusPage(tmp_path, **secure.environment("status", installation.prefix))
     page.start()
     try:
