@@ -24,12 +24,12 @@ from garant.client import RequestRefused, ServiceAway
 from garant.client.tokens import TokenMissing
 from services.audit.explanations.quick_explanation import MODULES
 from services.audit.replay.worker_processes import prepare_processes
+from services.audit.what_if.api import TermsComparisons
 from services.console.access.browser_security import BrowserSecurity
 from services.console.access.errors import RoleMissing
 from services.console.access.sessions import Sessions
-from services.console.background.outage_imports import OutageImports
-from services.console.background.terms_comparisons import TermsComparisons
 from services.console.lookups.service_health import read_counters
+from services.console.screens.targets.outage_imports import OutageImports
 from services.console.settings import SESSION_KEY, ConsoleSettings
 from services.console.staff import email_sign_in
 from services.console.staff.live_updates import LiveUpdates

@@ -14,9 +14,9 @@ from garant import terms as t
 from garant.events.codec import encode
 from garant.time import HOUR, MINUTE
 from services.audit.explanations.explanation import OVER_LIMIT
-from services.audit.previews.credit_holds import mark_held
 from services.audit.previews.credit_preview import preview_partition
 from services.audit.what_if.terms_comparison import Figures, sum_up_partition
+from shared.previews.fetch_preview import mark_held
 from tests.services.audit.kit.example_journal import JournalInMemory
 from tests.services.audit.kit.explanations import OUTAGE, QUARTER, explain
 from tests.services.audit.kit.months import moved_in

@@ -7,10 +7,10 @@ from typing import Any
 
 from garant.errors import OperatorError
 from garant.events import Event
-from services.audit.previews.credit_holds import mark_held
 from services.audit.previews.credit_preview import preview_credits
 from services.console.staff.request import RequestContext
 from shared.kafka.wait import wait_for_broker
+from shared.previews.fetch_preview import mark_held
 from shared.settings import KafkaSettings
 
 

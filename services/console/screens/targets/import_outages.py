@@ -11,7 +11,7 @@ from msgspec.structs import asdict
 
 from garant.choices import Role
 from garant.errors import OperatorError
-from services.console.background.outage_imports import OutageImports
+from services.console.screens.targets.outage_imports import OutageImports
 from services.console.screens.targets.screen import SCREEN
 from services.console.staff.request import RequestContext, StaffRequest
 from services.status.registry.outage_import.run import preview_import

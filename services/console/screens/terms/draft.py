@@ -17,8 +17,8 @@ from garant.client.status.terms import LIST_TERMS, PUBLISH_TERMS, TermsResponse
 from garant.events import TermsPublished
 from garant.money import format_amount
 from garant.terms import BUILT_IN_VERSION, WEEKDAYS
+from services.audit.what_if.api import ComparisonTask, TermsComparisons
 from services.audit.what_if.terms_comparison import Comparison, sum_optional_figures
-from services.console.background.terms_comparisons import ComparisonTask, TermsComparisons
 from services.console.screens.terms.controls import CONTROLS
 from services.console.screens.terms.customer_page import fetch_customer_page
 from services.console.screens.terms.field_values import ZONE, read_field

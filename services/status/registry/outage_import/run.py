@@ -15,7 +15,6 @@ from garant.errors import OperatorError
 from garant.events import DowntimeCorrected, DowntimeExcluded, Event, ExclusionWithdrawn
 from garant.events.codec import Undecodable, decode_event, encode
 from garant.time import DAY, Instant, format_instant, parse_instant
-from services.audit.previews.credit_holds import mark_held, wait_for_subscriptions
 from services.audit.previews.credit_preview import CreditPreview, preview_on
 from services.audit.replay.present_history import open_histories
 from services.sla.projections.measures.timeline import Timeline
@@ -24,6 +23,7 @@ from services.status.registry.outage_import.batches import divide_into_batches
 from services.status.registry.outage_import.plan import CorrectionKey, ImportPlan, plan_import
 from shared.imports.outages.spans import ObservedSpan
 from shared.kafka.blocking_reader import OffsetLookup, offsets_since, read_topic
+from shared.previews.fetch_preview import mark_held, wait_for_subscriptions
 from shared.settings import KafkaSettings
 from shared.topics import UPTIME_CHANGES
 

@@ -16,7 +16,6 @@ from garant.events import ClockAdvanced, Credit, ImportBatch
 from garant.events.codec import encode, encode_entry
 from garant.terms import BUILT_IN, Claim, CreditTerms, LateCredit, Plan
 from garant.time import DAY
-from services.audit.previews.credit_holds import mark_held
 from services.audit.previews.credit_preview import preview_partition
 from services.billing.credits.api.limit_preview import limit_preview_routes
 from services.billing.credits.balances import compute_balances
@@ -26,6 +25,7 @@ from services.sla.runtime.renewed_deadlines import apply_entry
 from shared.kafka.blocking_reader import Record, read_topic
 from shared.kafka.cloudevents import CLAIM_UNTIL
 from shared.kafka.publish import publish_events
+from shared.previews.fetch_preview import mark_held
 from shared.topics import CREDITS
 from tests.cli.kit.commands import garant
 from tests.services.audit.kit.exclusions import excluded, withdrawn

@@ -1,1 +1,0 @@
-"""Background tasks for work that takes too long for a single page request."""
