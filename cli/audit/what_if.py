@@ -26,15 +26,9 @@ from cli.terminal.output import print_json
 from garant.errors import OperatorError
 from garant.events import TermsPublishedV3
 from garant.money import format_amount
-from services.audit.what_if.terms_comparison import (
-    OPTIONAL_FIGURES,
-    Comparison,
-    Figures,
-    compare_terms,
-    overrule_terms,
-    sum_optional_figures,
-)
+from services.audit.what_if.terms_comparison import compare_terms, overrule_terms
 from shared.locales.plurals import plural
+from shared.previews.comparison import OPTIONAL_FIGURES, Comparison, Figures, sum_optional_figures
 from shared.terms.versions import TermsVersion
 from shared.user_input.sheets.spreadsheet_output import as_text_cell
 

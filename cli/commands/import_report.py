@@ -107,7 +107,7 @@ def _print_invoices(invoices: Sequence[PlannedInvoice]) -> None:
 def print_preview(report: Report, *, as_json: bool) -> None:
     """Prints a preview with the resulting credits. In JSON, the credits are null if Kafka cannot be read."""
     from cli.outages import credit_report  # these load the projections
-    from services.audit.previews.credit_preview import CreditPreview
+    from shared.previews.credit_preview import CreditPreview
 
     preview = credit_report.try_preview(report.events) if report.events else CreditPreview()
     if preview is not None:

@@ -534,7 +534,7 @@ def _review_exclusion(
     """Previews an exclusion: prints its warnings, who will see its cause, and the credits that change.
     Returns whether to go on. An empty `body` means a withdrawal."""
     from cli.outages.review import review_correction
-    from services.status.registry.outage_import.run import exclusion_event
+    from shared.previews.fetch_preview import exclusion_event
 
     asked = body | {"dry_run": True}
     one, target = send(body=asked | {"with_credits": False}), STATUS.call(GET_TARGET, name)

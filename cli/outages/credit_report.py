@@ -19,8 +19,9 @@ from garant.errors import OperatorError
 from garant.events import Event
 from garant.home import home_folder
 from garant.money import format_amount
-from services.audit.previews.credit_preview import CreditChange, CreditPreview, preview_credits
+from services.audit.previews.credit_preview import preview_credits
 from shared.kafka.wait import wait_for_broker
+from shared.previews.credit_preview import CreditChange, CreditPreview
 from shared.previews.fetch_preview import mark_held
 from shared.settings import KafkaSettings
 

@@ -16,15 +16,10 @@ from garant.client.status.targets import ExclusionResponse
 from garant.errors import OperatorError
 from garant.events import Event
 from garant.time import DAY, format_instant
-from services.status.registry.outage_import.plan import ImportPlan, TargetPlan
-from services.status.registry.outage_import.run import (
-    ImportPreview,
-    preview_correction,
-    preview_import,
-    publish_import,
-)
+from services.status.registry.outage_import.run import preview_correction, preview_import
 from shared.clock import wall_clock
 from shared.imports.outages.problems import ImportRefused, Problem
+from shared.imports.outages.run_import import ImportPlan, ImportPreview, TargetPlan, publish_import
 from shared.imports.outages.spans import ObservedSpan
 from shared.imports.outages.targets import KnownTargets, read_known_targets
 from shared.locales.durations import format_duration

@@ -8,11 +8,14 @@ import time
 from msgspec.structs import replace
 
 from garant.client import ServiceClient
-from garant.client.billing.credits import PREVIEW_LIMITS
+from garant.client.billing.credits import PREVIEW_DEADLINES, PREVIEW_LIMITS
+from garant.client.status.targets import ExclusionResponse
 from garant.errors import OperatorError
+from garant.events import DowntimeExcluded, Event, ExclusionWithdrawn
+from garant.events.codec import encode
 from garant.money import format_amount, parse_amount
-from services.audit.previews.claim_preview import confirm_deadlines
-from services.audit.previews.credit_preview import CreditPreview
+from garant.time import Instant, parse_instant
+from shared.previews.credit_preview import CreditPreview
 
 _WAIT_S = 30.0
 
@@ -61,3 +64,38 @@ def mark_held(billing: ServiceClient, preview: CreditPreview) -> CreditPreview:
         marked = replace(one, held=is_held, needs_claim=needs_claim, is_expired=is_expired, payable=payable)
         changes.append(replace(marked, deducted=int(parse_amount(answer.deducted.get(one.credit, "0")))))
     return replace(preview, changes=changes, knows_holds=True)
+
+
+def confirm_deadlines(billing: ServiceClient, preview: CreditPreview) -> CreditPreview:
+    """Returns the preview with the claim deadlines that billing would book. A customer who has already had a
+    chance to claim a credit gets no new time. If billing cannot be asked, the preview is unchanged."""
+    renewed = {one.subscription for one in preview.revisions if one.journal in preview.renewals}
+    revisions = [
+        [encode(one).decode(), (day := preview.renewals.get(one.journal)) and str(day)]
+        for one in preview.revisions
+        if one.subscription in renewed
+    ]
+    try:
+        answer = billing.call(PREVIEW_DEADLINES, body={"revisions": revisions}) if revisions else []
+    except OperatorError:
+        return preview
+    booked = {one.credit: one for one in answer}
+    changes = [
+        replace(one, claim_until=str(its.claim_until), is_expired=its.is_over)
+        if not one.before and (its := booked.get(one.credit))
+        else one
+        for one in preview.changes
+    ]
+    return replace(preview, changes=changes)
+
+
+class SubscriptionsUnpublished(OperatorError):
+    """Billing has not yet published some changes of subscriptions, so a preview would miss them."""
+
+
+def exclusion_event(target: str, one: ExclusionResponse, at: int, *, withdraws: bool = False) -> Event:
+    """Builds a preview's event that excludes a target's downtime, or that `withdraws` the exclusion."""
+    if withdraws:
+        return ExclusionWithdrawn(one.exclusion, target, "", Instant(at))
+    times, only = (parse_instant(one.starts_at), parse_instant(one.ends_at)), tuple(one.subscriptions or ())
+    return DowntimeExcluded(one.exclusion, target, *times, one.cause, "", Instant(at), only or None)

@@ -6,13 +6,14 @@ from collections.abc import Sequence
 
 from garant.events import ClockAdvanced, DowntimeCorrected, Event, MaintenanceAnnounced, MaintenanceCancelled
 from garant.events.codec import encode_state, state_decoder
-from services.audit.previews.credit_preview import ComingOutage, CreditChange, preview_partition
+from services.audit.previews.credit_preview import ComingOutage, preview_partition
 from services.audit.replay.present_history import apply_event
 from services.audit.replay.replica import JournalReplica
 from services.sla.projections.engine.history import History
 from services.sla.projections.engine.sla_projection import SlaProjection
 from services.sla.projections.measures.exclusions import ExclusionEvent
 from services.sla.projections.measures.subscriptions import all_targets
+from shared.previews.credit_preview import CreditChange
 
 _PATIENCE_S = 5.0
 

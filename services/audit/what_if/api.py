@@ -7,8 +7,9 @@ from functools import partial
 
 from garant.events import TermsPublished
 from garant.events.codec import encode
-from services.audit.what_if.terms_comparison import Comparison, compare_terms, overrule_terms
+from services.audit.what_if.terms_comparison import compare_terms, overrule_terms
 from services.sla.runtime.journal import KafkaJournal
+from shared.previews.comparison import Comparison
 from shared.runtime.background_tasks import BackgroundTask, BackgroundTasks
 from shared.settings import KafkaSettings
 

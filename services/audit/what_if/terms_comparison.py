@@ -4,12 +4,11 @@ deadlines. Nothing is published or stored."""
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from datetime import date
 from functools import partial
 from typing import TYPE_CHECKING, Protocol
 
-from msgspec import Struct
 from msgspec.structs import replace
 
 from garant.errors import OperatorError
@@ -29,6 +28,7 @@ from services.audit.replay.partition_replay import replay_batches, useful_proces
 from services.audit.replay.worker_processes import run_tasks
 from services.sla.projections.engine.history import History
 from shared.calendar import local_date
+from shared.previews.comparison import Comparison, Figures
 from shared.terms.credit_periods import is_credit_promised
 from shared.terms.versions import TermsRejected, TermsVersion, TermsVersions, publish_terms
 
@@ -48,43 +48,9 @@ class TermsUnusable(OperatorError):
     """The terms to compare are not valid for publishing, lack the requested plan, or change the time zone."""
 
 
-class Figures(Struct):
-    """Totals under one set of terms. `credits` is in hundredths; `missed` counts missed first responses."""
-
-    credits: int = 0
-    missed: int = 0
-    late_credits: int = 0
-    """The part of `credits` that is for late responses."""
-    missed_resolutions: int = 0
-    termination_rights: int = 0
-
-
-OPTIONAL_FIGURES = ("late_credits", "missed_resolutions", "termination_rights")
-"""The names of the figures that occur only under some terms."""
-
-
 Key = tuple[str, str, str]
 """The key of a comparison's row: a month like "2026-11", an account and a currency."""
 FiguresByKey = dict[Key, Figures]
-
-
-class Comparison(Struct, frozen=True):
-    """The figures of one month, account and currency, under the real terms and under the compared terms."""
-
-    month: str
-    account: str
-    currency: str
-    before: Figures
-    after: Figures
-
-
-def sum_optional_figures(comparisons: Sequence[Comparison]) -> Iterator[tuple[str, int, int]]:
-    """Yields each nonzero figure of `OPTIONAL_FIGURES`, summed under the real and the compared terms."""
-    for name in OPTIONAL_FIGURES:
-        before = sum(getattr(each.before, name) for each in comparisons)
-        after = sum(getattr(each.after, name) for each in comparisons)
-        if before or after:
-            yield name, before, after
 
 
 class OverruledTerms(TermsVersions, kw_only=True):

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from msgspec import Struct
 
-from garant.events import ImportBatch, State
+from garant.events import DowntimeCorrected, ImportBatch, State
+from garant.time import Instant
 
 
 class ObservedSpan(Struct, frozen=True):
@@ -16,3 +17,9 @@ class ObservedSpan(Struct, frozen=True):
     state: State
     reason: str = ""
     batch: ImportBatch | None = None
+
+
+def correction_event(span: ObservedSpan, at: int) -> DowntimeCorrected:
+    """Builds the correction event for a preview. Author and reason stay empty, as they affect no credit."""
+    times = Instant(span.starts_at), Instant(span.ends_at)
+    return DowntimeCorrected(span.target, *times, span.state, "", "", Instant(at), batch=span.batch)

@@ -19,7 +19,8 @@ from garant.errors import OperatorError
 from garant.events import FirstResponseSent, TicketOpened
 from garant.events.codec import encode
 from garant.terms import BUILT_IN, Allowances
-from services.audit.what_if.terms_comparison import Figures, compare_terms
+from services.audit.what_if.terms_comparison import compare_terms
+from shared.previews.comparison import Figures
 from shared.terms.versions import TermsVersion
 from tests.services.audit.kit.example_journal import JournalInMemory
 from tests.services.audit.kit.what_if import EXACT, OUTAGE, amounts, month_with_outage, rows, what_if

@@ -15,7 +15,8 @@ from garant.events.codec import encode
 from garant.time import HOUR, MINUTE
 from services.audit.explanations.explanation import OVER_LIMIT
 from services.audit.previews.credit_preview import preview_partition
-from services.audit.what_if.terms_comparison import Figures, sum_up_partition
+from services.audit.what_if.terms_comparison import sum_up_partition
+from shared.previews.comparison import Figures
 from shared.previews.fetch_preview import mark_held
 from tests.services.audit.kit.example_journal import JournalInMemory
 from tests.services.audit.kit.explanations import OUTAGE, QUARTER, explain

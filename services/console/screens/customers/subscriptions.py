@@ -36,7 +36,6 @@ from garant.client.status.expected_credits import fetch_expected_total
 from garant.events import SubscriptionCancelled
 from garant.events.codec import decode_event, encode
 from garant.money import format_amount, parse_amount
-from services.audit.previews.credit_preview import CreditPreview
 from services.console.screens.customers.following_credits import describe_credits
 from services.console.screens.customers.late_invoices import read_invoices_to_void, void_invoices
 from services.console.screens.customers.new_ids import propose_subscription, read_ids, refuse_account
@@ -47,6 +46,7 @@ from services.console.staff.request import RequestContext, StaffRequest
 from shared.calendar import month_of
 from shared.pages.form_merge import merge_ids
 from shared.pages.forms import name_choices
+from shared.previews.credit_preview import CreditPreview
 from shared.targets.default_target import choose_default_target, needs_target
 from shared.terms.drafts.quota_currency import fetch_quota_mismatch
 from shared.terms.plan_names import fetch_plans

@@ -13,7 +13,7 @@ from services.console.screens.targets.dependents import read_dependents
 from services.console.screens.targets.screen import SCREEN, address_of
 from services.console.screens.targets.target import render_interval, review_change
 from services.console.staff.request import RequestContext, StaffRequest
-from services.status.registry.outage_import.run import exclusion_event
+from shared.previews.fetch_preview import exclusion_event
 
 
 @SCREEN.get("/{target}/decide")

@@ -7,8 +7,7 @@ from collections.abc import Callable
 from functools import partial
 
 from garant.client import ServiceClient
-from services.status.registry.outage_import.plan import ImportPlan
-from services.status.registry.outage_import.run import ImportPreview, publish_import
+from shared.imports.outages.run_import import ImportPlan, ImportPreview, publish_import
 from shared.runtime.background_tasks import BackgroundTask, BackgroundTasks
 
 _KEPT_MOST = 100

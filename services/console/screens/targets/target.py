@@ -24,7 +24,6 @@ from garant.client.status.targets import CORRECT_DOWNTIME, GET_TARGET
 from garant.errors import OperatorError
 from garant.events import Event, State
 from garant.time import format_instant, parse_instant
-from services.audit.previews.credit_preview import CreditPreview
 from services.console.lookups.budgets import BudgetWording, fetch_budgets
 from services.console.screens.status_page.screen import name_components
 from services.console.screens.targets.check_options import list_options
@@ -32,9 +31,11 @@ from services.console.screens.targets.dependents import read_dependents
 from services.console.screens.targets.outage_summary import summarize_outage
 from services.console.screens.targets.screen import SCREEN, address_of, describe_result, grey_out_old
 from services.console.staff.request import RequestContext, StaffRequest
-from services.status.registry.outage_import.run import digest_of, preview_correction
+from services.status.registry.outage_import.run import preview_correction
+from shared.imports.outages.run_import import digest_of
 from shared.imports.outages.spans import ObservedSpan
 from shared.pages.forms import local_moment, name_choices
+from shared.previews.credit_preview import CreditPreview
 from shared.web.refusals import ignore_refusal
 
 _CORRECT_TO: tuple[State, ...] = ("up", "down", "unmeasured")

@@ -18,7 +18,6 @@ from garant.events import TermsPublished
 from garant.money import format_amount
 from garant.terms import BUILT_IN_VERSION, WEEKDAYS
 from services.audit.what_if.api import ComparisonTask, TermsComparisons
-from services.audit.what_if.terms_comparison import Comparison, sum_optional_figures
 from services.console.screens.terms.controls import CONTROLS
 from services.console.screens.terms.customer_page import fetch_customer_page
 from services.console.screens.terms.field_values import ZONE, read_field
@@ -56,6 +55,7 @@ from services.console.screens.terms.word_fields import list_word_inputs
 from services.console.screens.terms.wording import describe_differences, describe_followable, name_plans
 from services.console.staff.request import RequestContext, StaffRequest
 from shared.calendar import add_months, list_zones, local_date, month_of
+from shared.previews.comparison import Comparison, sum_optional_figures
 from shared.terms.drafts.draft_json import DraftInvalid, read_draft
 from shared.terms.drafts.preview import Preview, check_terms, preview_terms, request_body
 from shared.terms.drafts.shapes import SHAPES, shape_terms

@@ -10,9 +10,7 @@ from bisect import bisect_right
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from itertools import pairwise
-from typing import Literal
 
-from msgspec import Struct
 from msgspec.structs import replace
 
 from garant.time import DAY, HOUR
@@ -20,6 +18,7 @@ from services.audit.figures.present_timelines import REPORT_OVERDUE_MS
 from services.sla.projections.measures.spans import merge_overlaps
 from services.sla.projections.measures.timeline import NEVER, Timeline, TimelineState, spans_between
 from shared import calendar
+from shared.imports.outages.run_import import ImportPlan, KeptSpan, TargetPlan
 from shared.imports.outages.spans import ObservedSpan
 from shared.terms.versions import TermsVersions
 
@@ -27,37 +26,6 @@ CorrectionKey = tuple[str, int, int, int]
 """Identifies a correction by its target, start, end, and the time at which it was made."""
 _LONG_MS = 3 * DAY
 _STATES = {TimelineState.UP: "up", TimelineState.DOWN: "down"}
-
-
-class KeptSpan(Struct, frozen=True):
-    """A span that is not imported, because Garant has `measured` it or a person has `corrected` it.
-    `differs_ms` is how long the former monitor disagrees within the span."""
-
-    starts_at: int
-    ends_at: int
-    because: Literal["measured", "corrected"]
-    differs_ms: int
-
-
-class TargetPlan(Struct, frozen=True):
-    """What an import does for one target. The former monitor saw `outages` outages totalling `down_ms`.
-    `new_ms` is the time whose state the import changes. `replaced_ms` is the part of that time which had
-    another state from an earlier import. `long_outages` are so long that somebody should check them."""
-
-    target: str
-    outages: int
-    down_ms: int
-    new_ms: int
-    replaced_ms: int
-    kept: list[KeptSpan]
-    long_outages: list[ObservedSpan] = []
-
-
-class ImportPlan(Struct, frozen=True):
-    """An import's effect on each target, and its `corrections` in the order in which to publish them."""
-
-    targets: list[TargetPlan]
-    corrections: list[ObservedSpan]
 
 
 def plan_import(

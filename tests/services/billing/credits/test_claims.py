@@ -13,7 +13,7 @@ from cli.outages.credit_report import credits_as_json, print_credits
 from garant.errors import InvalidRequest, NotFound
 from garant.terms import Claim, CreditTerms, Plan
 from garant.time import DAY
-from services.audit.previews.credit_preview import CreditChange, CreditPreview, preview_partition
+from services.audit.previews.credit_preview import preview_partition
 from services.billing import metrics
 from services.billing.app import issue_and_update_gauges
 from services.billing.credits.api.limit_preview import limit_preview_routes
@@ -22,6 +22,7 @@ from services.billing.credits.limits import CreditLimits
 from services.billing.credits.search import find_credits, list_statuses
 from services.billing.runtime.change_cache import ChangeCache
 from services.billing.transfers.jobs import plan_transfers
+from shared.previews.credit_preview import CreditChange, CreditPreview
 from shared.previews.fetch_preview import mark_held
 from tests.cli.kit.commands import garant, garant_json
 from tests.kit.databases import SetClock

@@ -11,9 +11,9 @@ from playwright.sync_api import Page, expect
 
 from garant.client import BILLING, STATUS
 from garant.terms import Clause, Texts
-from services.audit.previews.credit_preview import CreditChange, CreditPreview
 from services.console.rendering import RENDERER, read_locale
 from services.console.screens.targets.exclusions import begin_exclusion
+from shared.previews.credit_preview import CreditChange, CreditPreview
 from tests.services.console.kit.running import find_accessibility_problems
 
 

@@ -19,9 +19,9 @@ from services.sla.projections.measures.subscriptions import all_targets
 from services.status.page.rendering.feeds import _subjects
 from services.status.page.subscribers.announcements import find_announcements
 from services.status.registry.outage_import.batches import divide_into_batches
-from services.status.registry.outage_import.plan import KeptSpan, plan_import
-from services.status.registry.outage_import.run import correction_event
-from shared.imports.outages.spans import ObservedSpan
+from services.status.registry.outage_import.plan import plan_import
+from shared.imports.outages.run_import import KeptSpan
+from shared.imports.outages.spans import ObservedSpan, correction_event
 from tests.services.sla.kit.held_batches import restarted, wait
 from tests.services.sla.kit.story import (
     Story,
