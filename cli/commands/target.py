@@ -536,8 +536,7 @@ def _review_exclusion(
     from cli.outages.review import review_correction
     from shared.previews.fetch_preview import exclusion_event
 
-    asked = body | {"dry_run": True}
-    one, target = send(body=asked | {"with_credits": False}), STATUS.call(GET_TARGET, name)
+    one, target = send(body=body | {"dry_run": True, "with_credits": False}), STATUS.call(GET_TARGET, name)
     for code in one.warnings:
         click.echo(f"warning: {_EXCLUSION_WARNINGS.get(code, code)}.", err=True)
     everybody = "all customers of the target" + (", and on the status page" if target.components else "")
@@ -546,7 +545,7 @@ def _review_exclusion(
     withdrawal = f'The downtime will count again. Affected customers can see that "{cause}" was withdrawn.'
     click.echo(f'The cause "{cause}" is shown to {readers}.' if body else withdrawal, err=not dry_run)
     event = exclusion_event(name, one, wall_clock(), withdraws=not body)
-    review_correction(event, dry_run=dry_run, yes=yes, ask_status=lambda: send(body=asked))
+    review_correction(event, dry_run=dry_run, yes=yes)
     if dry_run:
         click.echo("Nothing was changed: this is a dry run.")
     return not dry_run

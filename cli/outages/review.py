@@ -3,27 +3,31 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from typing import Any
 
 import click
 from msgspec.structs import replace
 
-from cli.outages.credit_report import credits_as_json, print_credits, reach_kafka, report_unknown
+from cli.outages.credit_report import credits_as_json, print_credits, report_unknown
 from cli.terminal.output import is_interactive, one_line, print_json, print_rows
 from garant.client import BILLING, STATUS, RequestRefused
-from garant.client.status.targets import ExclusionResponse
 from garant.errors import OperatorError
 from garant.events import Event
 from garant.time import DAY, format_instant
-from services.status.registry.outage_import.run import preview_correction, preview_import
 from shared.clock import wall_clock
 from shared.imports.outages.problems import ImportRefused, Problem
-from shared.imports.outages.run_import import ImportPlan, ImportPreview, TargetPlan, publish_import
-from shared.imports.outages.spans import ObservedSpan
+from shared.imports.outages.run_import import (
+    ImportPlan,
+    ImportPreview,
+    TargetPlan,
+    preview_import,
+    publish_import,
+)
+from shared.imports.outages.spans import ObservedSpan, correction_event
 from shared.imports.outages.targets import KnownTargets, read_known_targets
 from shared.locales.durations import format_duration
-from shared.runtime import logs
+from shared.previews.fetch_preview import fetch_preview, wait_for_subscriptions
 
 _KEPT_BECAUSE = {"measured": "Garant measured it", "corrected": "somebody corrected it"}
 _KEPT_MOST = 5
@@ -45,16 +49,14 @@ def review_and_import(
 ) -> None:
     """Previews the import of `spans` and its credits, asks at a terminal, and imports unless `dry_run` is
     set. The `known` targets are fetched unless given. Raises an OperatorError."""
-    logs.configure()
     spans = _with_ids(spans, known or read_known_targets(STATUS))
-    kafka = reach_kafka()
-    preview = preview_import(kafka, BILLING, spans, wall_clock())
+    preview = preview_import(STATUS, BILLING, spans, wall_clock())
     if not as_json:
         _print_preview(preview, ignored_columns, notes)
     is_published = bool(preview.plan.corrections) and not dry_run
     if is_published and not yes and not as_json and is_interactive():
         click.confirm("Import this history?", abort=True)
-        if preview_import(kafka, BILLING, spans, wall_clock()).digest != preview.digest:
+        if preview_import(STATUS, BILLING, spans, wall_clock()).digest != preview.digest:
             raise OperatorError(
                 "Nothing was imported: the history has changed since this preview. Run it again."
             )
@@ -81,31 +83,15 @@ def review_and_import(
         )
 
 
-def review_correction(
-    span: ObservedSpan | Event,
-    *,
-    dry_run: bool,
-    yes: bool,
-    ask_status: Callable[[], ExclusionResponse] | None = None,
-) -> None:
+def review_correction(span: ObservedSpan | Event, *, dry_run: bool, yes: bool) -> None:
     """Prints the credits that a correction or an exclusion would cause, and asks for confirmation at a
-    terminal. If the journal cannot be read, the preview comes from `ask_status`. Without any preview, a dry
-    run fails. A real run only warns, because the correction itself needs only the status service."""
-    logs.configure()
+    terminal. Without a preview, a dry run fails. A real run only warns, as the correction needs none."""
+    event = correction_event(span, wall_clock()) if isinstance(span, ObservedSpan) else span
+    billing = BILLING._replace(timeout_s=_BILLING_TIMEOUT_S)
     try:
-        billing = BILLING._replace(timeout_s=_BILLING_TIMEOUT_S)
-        try:
-            preview = preview_correction(reach_kafka(), billing, span, wall_clock())
-            print_credits(preview, err=not dry_run)  # scripts read the correction from standard output
-        except OperatorError:
-            if ask_status is None:
-                raise
-            # The status service's preview needs no access to the journal, but does not show holds.
-            changes = ask_status().credits or ()
-            lines = (
-                f"{one.credit}: {one.currency} {one.before} -> {one.after} ({one.kind})" for one in changes
-            )
-            click.echo("\n".join(map(one_line, lines)) or "No credit changes.", err=not dry_run)
+        wait_for_subscriptions(billing)
+        preview = fetch_preview(STATUS, billing, [event])
+        print_credits(preview, err=not dry_run)  # scripts read the correction from standard output
     except OperatorError as error:
         if dry_run:
             raise

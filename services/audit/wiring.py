@@ -16,10 +16,12 @@ from services.audit.evidence.builder import EvidenceBuilder
 from services.audit.figures.api import account_routes, consequence_routes, late_fact_routes
 from services.audit.figures.expected_api import expected_credit_routes
 from services.audit.figures.reported_spans import ReportedSpan
+from services.audit.previews.api import preview_routes
 from services.audit.replay.follow_journal import follow_journal
 from services.audit.replay.replica import JournalReplica
 from services.audit.reports.api import keep_report_ready, report_routes
 from services.audit.reports.report_store import ReportStore
+from services.audit.what_if.api import what_if_routes
 from shared.database import (
     Clock,
 )
@@ -64,6 +66,8 @@ class Audit:
             change_routes(self.changes),
             consequence_routes(replica, clock, targets.read_spans),
             expected_credit_routes(replica, clock),
+            preview_routes(self._kafka, clock),
+            what_if_routes(self._kafka),
             report_routes(self._report, clock),
             account_budget_routes(replica, clock),
             budget_routes(self.budgets, targets.name),

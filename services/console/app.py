@@ -24,7 +24,6 @@ from garant.client import RequestRefused, ServiceAway
 from garant.client.tokens import TokenMissing
 from services.audit.explanations.quick_explanation import MODULES
 from services.audit.replay.worker_processes import prepare_processes
-from services.audit.what_if.api import TermsComparisons
 from services.console.access.browser_security import BrowserSecurity
 from services.console.access.errors import RoleMissing
 from services.console.access.sessions import Sessions
@@ -96,7 +95,7 @@ def build_app(
     app = FastAPI(title="Garant console", openapi_url=None, lifespan=lifespan, dependencies=checks)
     app.state.console, app.state.live = console, live
     app.state.kafka = kafka
-    app.state.explanations, app.state.comparisons = CreditExplanations(kafka), TermsComparisons(kafka)
+    app.state.explanations = CreditExplanations(kafka)
     app.state.evidence = EvidenceFiles(kafka)
     app.state.outage_imports = OutageImports(lambda: live.announce_from_thread("outage-imports"))
     registry = CollectorRegistry()

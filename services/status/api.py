@@ -63,7 +63,8 @@ def build_api(
     for kind in (OperationalError, InterfaceError, ProgrammingError):
         api.add_exception_handler(kind, _answer_database_away)
     add_health(api, live, ready, metrics.REGISTRY)
-    guard_bodies(api, TOKEN, token, larger={"/subscriber-imports": 2 * MAX_TABLE_BYTES})
+    larger = {"/subscriber-imports": 2 * MAX_TABLE_BYTES, "/previews/(credits|outage-import)": 100_000_000}
+    guard_bodies(api, TOKEN, token, larger=larger)
 
     @api.get("/serving", tags=["health"], responses={200: {"model": Health}, 503: {"model": Health}})
     async def is_serving() -> Response:

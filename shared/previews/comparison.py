@@ -32,6 +32,15 @@ class Comparison(Struct, frozen=True):
     after: Figures
 
 
+class ComparisonProgress(Struct, frozen=True):
+    """How far a comparison is. Once it `is_done`, it has `found` its rows, or has a `problem`."""
+
+    is_done: bool
+    percent: int = 0
+    problem: str = ""
+    found: list[Comparison] = []
+
+
 def sum_optional_figures(comparisons: Sequence[Comparison]) -> Iterator[tuple[str, int, int]]:
     """Yields each nonzero figure of `OPTIONAL_FIGURES`, summed under the real and the compared terms."""
     for name in OPTIONAL_FIGURES:

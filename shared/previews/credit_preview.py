@@ -9,8 +9,8 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from garant.events import (
+    Credit,
     CreditCause,
-    CreditGranted,
     JournalPosition,
     QuotaWarned,
 )
@@ -129,17 +129,17 @@ class CreditPreview(Struct, frozen=True):
     - `unrecorded` counts the published events that are not in the journal yet. The preview includes them.
     - `knows_holds` says whether billing was asked which credits it would hold.
     - `quota_warnings` would be emailed to customers, one for each subscription.
-    - `renewals` maps a revision's journal position to a new claim deadline, which billing may refuse.
+    - `renewals` pairs a revision's journal position with a new claim deadline, which billing may refuse.
     """
 
     changes: list[CreditChange] = []
-    revisions: list[CreditGranted] = []
+    revisions: list[Credit] = []
     rejected: list[str] = []
     unrecorded: int = 0
     knows_holds: bool = False
     quota_warnings: list[QuotaWarned] = []
     terminations: list[TerminationChange] = []
-    renewals: dict[JournalPosition, date] = {}
+    renewals: list[tuple[JournalPosition, date]] = []
 
     @property
     def credited(self) -> set[str]:

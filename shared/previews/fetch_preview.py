@@ -1,37 +1,50 @@
-"""Asks billing what a preview of credits needs to know: whether all subscriptions are published, which
-credits billing would hold, and which credits would become payable."""
+"""Asks the status service for a preview of credits. Status has no token for billing, so this module also asks
+billing whether all subscriptions are published, which credits it would hold, and which would be payable."""
 
 from __future__ import annotations
 
 import time
+from collections.abc import Sequence
+from contextlib import suppress
 
 from msgspec.structs import replace
 
-from garant.client import ServiceClient
+from garant.client import RequestRefused, ServiceClient
 from garant.client.billing.credits import PREVIEW_DEADLINES, PREVIEW_LIMITS
+from garant.client.status.previews import PREVIEW_CREDITS
 from garant.client.status.targets import ExclusionResponse
+from garant.client.tokens import TokenMissing
 from garant.errors import OperatorError
 from garant.events import DowntimeExcluded, Event, ExclusionWithdrawn
-from garant.events.codec import encode
+from garant.events.codec import decode_as, encode
 from garant.money import format_amount, parse_amount
 from garant.time import Instant, parse_instant
 from shared.previews.credit_preview import CreditPreview
 
+PREVIEW_TIMEOUT_S = 600.0
+"""A large preview takes a minute, and may have to wait for others."""
 _WAIT_S = 30.0
 
 
-def wait_for_subscriptions(billing: ServiceClient, wait_s: float = _WAIT_S) -> int | None:
-    """Waits up to `wait_s` for billing to publish its subscription changes: a preview only sees what is on
-    Kafka. Returns how many events are still unpublished, or None if billing cannot be asked."""
-    deadline = time.monotonic() + wait_s
-    try:
-        while True:
-            missing = billing.call(PREVIEW_LIMITS, body={"revisions": []}).unpublished_events
-            if not missing or time.monotonic() >= deadline:
-                return missing
+def fetch_preview(status: ServiceClient, billing: ServiceClient, events: Sequence[Event]) -> CreditPreview:
+    """Returns the credits that would follow from `events`. Raises RequestRefused and TokenMissing."""
+    body = {"events": [encode(event).decode() for event in events]}
+    answer = status.call(PREVIEW_CREDITS, body=body, timeout_s=PREVIEW_TIMEOUT_S)
+    return mark_held(billing, decode_as(CreditPreview, encode(answer)))
+
+
+def wait_for_subscriptions(billing: ServiceClient) -> None:
+    """Waits for billing to publish its subscription changes: a preview only sees what is on Kafka. Raises
+    OperatorError if that takes too long. Returns at once if billing cannot be asked."""
+    deadline = time.monotonic() + _WAIT_S
+    with suppress(RequestRefused, TokenMissing):
+        while missing := billing.call(PREVIEW_LIMITS, body={"revisions": []}).unpublished_events:
+            if time.monotonic() >= deadline:
+                raise OperatorError(
+                    f"Billing has not published {missing} changes of subscriptions yet, so their credits "
+                    "cannot be shown. Try again in a moment."
+                )
             time.sleep(0.2)
-    except OperatorError:
-        return None
 
 
 def mark_held(billing: ServiceClient, preview: CreditPreview) -> CreditPreview:
@@ -69,9 +82,10 @@ def mark_held(billing: ServiceClient, preview: CreditPreview) -> CreditPreview:
 def confirm_deadlines(billing: ServiceClient, preview: CreditPreview) -> CreditPreview:
     """Returns the preview with the claim deadlines that billing would book. A customer who has already had a
     chance to claim a credit gets no new time. If billing cannot be asked, the preview is unchanged."""
-    renewed = {one.subscription for one in preview.revisions if one.journal in preview.renewals}
+    renewals = dict(preview.renewals)
+    renewed = {one.subscription for one in preview.revisions if one.journal in renewals}
     revisions = [
-        [encode(one).decode(), (day := preview.renewals.get(one.journal)) and str(day)]
+        [encode(one).decode(), (day := renewals.get(one.journal)) and str(day)]
         for one in preview.revisions
         if one.subscription in renewed
     ]
@@ -87,10 +101,6 @@ def confirm_deadlines(billing: ServiceClient, preview: CreditPreview) -> CreditP
         for one in preview.changes
     ]
     return replace(preview, changes=changes)
-
-
-class SubscriptionsUnpublished(OperatorError):
-    """Billing has not yet published some changes of subscriptions, so a preview would miss them."""
 
 
 def exclusion_event(target: str, one: ExclusionResponse, at: int, *, withdraws: bool = False) -> Event:

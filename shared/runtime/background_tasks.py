@@ -6,6 +6,7 @@ from __future__ import annotations
 from collections.abc import Callable, Hashable
 from copy import copy
 from threading import Condition, Semaphore, Thread
+from time import monotonic
 
 import structlog
 
@@ -20,6 +21,7 @@ class BackgroundTask:
     def __init__(self) -> None:
         self.problem = ""
         self.is_done = False
+        self.ended_at = float("inf")  # in seconds of `monotonic`
 
 
 class BackgroundTasks[T: BackgroundTask]:
@@ -72,5 +74,5 @@ class BackgroundTasks[T: BackgroundTask]:
                 log.error("task.failed", task=self._name, exc_info=error)
         finally:
             with self.changed:
-                task.is_done = True
+                task.is_done, task.ended_at = True, monotonic()
                 self.changed.notify_all()

@@ -80,7 +80,7 @@ def preview_on(histories: PresentHistories, events: Sequence[Event], now: int) -
         unrecorded,
         quota_warnings=[warning for part in parts for warning in part.quota_warnings],
         terminations=sorted(one for part in parts for one in part.terminations),
-        renewals={at: day for part in parts for at, day in part.renewals.items()},
+        renewals=[renewal for part in parts for renewal in part.renewals],
     )
 
 
@@ -130,9 +130,8 @@ def preview_partition(
     rights = rights_to_terminate(history)
     terminations = sorted(TerminationChange(*one, one in rights) for one in rights ^ rights_before)
     changes.sort(key=_by_customer)
-    return CreditPreview(
-        changes, revisions, rejected, quota_warnings=warnings, terminations=terminations, renewals=renewals
-    )
+    preview = CreditPreview(changes, revisions, rejected, quota_warnings=warnings, terminations=terminations)
+    return replace(preview, renewals=list(renewals.items()))
 
 
 def _renew(change: CreditChange, until: date | None) -> CreditChange:

@@ -21,7 +21,7 @@ from garant.events import (
 from garant.events.codec import Undecodable, decode_event, encode, encode_entry
 from services.sla.projections.engine.history import History
 from services.sla.projections.engine.sla_projection import SlaProjection
-from services.sla.runtime.journal import KafkaJournal
+from services.sla.runtime.journal import KafkaJournal, has_reached_rules
 from services.sla.runtime.journal_routing import JournalRoutes, account_of, read_routes
 from services.sla.runtime.sla_snapshots import restore_history
 from shared.kafka.blocking_reader import (
@@ -48,6 +48,10 @@ class PresentHistories:
         self._routes: JournalRoutes = read_routes(self._settings)
         self._subscription_records = list(read_topic(settings, SUBSCRIPTION_EVENTS, reader=reader))
         self._uptime_partitions = partition_offsets(settings, UPTIME_CHANGES, reader=reader)[UPTIME_CHANGES]
+
+    def has_reached_rules(self, version: int) -> bool:
+        """Whether the SLA service runs rules `version` or later."""
+        return has_reached_rules(self._journal, version)
 
     def partition_of(self, account: str | None, published_in: int = -1) -> int:
         """The journal partition that has the events of an account."""

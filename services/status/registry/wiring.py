@@ -16,6 +16,7 @@ from services.status.registry.locations.api import location_routes
 from services.status.registry.locations.location_view import LocationViews
 from services.status.registry.locations.receiver_marker import keep_receiver_marker
 from services.status.registry.maintenance.api import maintenance_routes
+from services.status.registry.outage_import.api import import_routes
 from services.status.registry.targets.api import target_routes
 from services.status.registry.targets.declared_targets import keep_declared_targets
 from services.status.registry.targets.in_use import check_unused
@@ -88,6 +89,7 @@ class Registry:
             correction_routes(projection, views, events, clock),
             exclusion_routes(projection, views, replica, events, clock),
             target_routes(projection, views, results, events, clock, partial(check_unused, replica)),
+            import_routes(projection, views, events, process.kafka, clock),
             location_routes(projection, self.locations, views, results, events, receiver_url, clock),
             maintenance_routes(engine, projection, self._page.texts, replica, events, clock),
             measuring_routes(projection, views, clock, partial(needs_reference_hosts, projection, results)),

@@ -6,15 +6,17 @@ from collections.abc import Callable, Sequence
 from hashlib import sha256
 from typing import Literal
 
-from msgspec import Struct, to_builtins
+from msgspec import Struct, json, to_builtins
 from msgspec.structs import replace
 
 from garant.client import ServiceClient
+from garant.client.status.previews import PREVIEW_OUTAGE_IMPORT
 from garant.client.status.targets import IMPORT_CORRECTIONS
-from garant.events.codec import encode
+from garant.events.codec import decode_as, encode
 from garant.time import format_instant
 from shared.imports.outages.spans import ObservedSpan
 from shared.previews.credit_preview import CreditPreview
+from shared.previews.fetch_preview import PREVIEW_TIMEOUT_S, mark_held, wait_for_subscriptions
 
 
 class KeptSpan(Struct, frozen=True):
@@ -76,6 +78,17 @@ def digest_of(corrections: Sequence[ObservedSpan], credits: CreditPreview | None
     ]
     changes = credits and [(each.credit, each.before, each.after, each.highest) for each in credits.changes]
     return sha256(encode((stated, changes))).hexdigest()
+
+
+def preview_import(
+    status: ServiceClient, billing: ServiceClient, spans: Sequence[ObservedSpan], now: int
+) -> ImportPreview:
+    """Returns what the import of `spans` at `now` (ms) would do. Raises OperatorError if that is unknown."""
+    wait_for_subscriptions(billing)
+    body = {"spans": [json.encode(span, enc_hook=int).decode() for span in spans], "now": now}
+    answer = status.call(PREVIEW_OUTAGE_IMPORT, body=body, timeout_s=PREVIEW_TIMEOUT_S)
+    preview = decode_as(ImportPreview, encode(answer))
+    return replace(preview, credits=mark_held(billing, preview.credits))
 
 
 def publish_import(

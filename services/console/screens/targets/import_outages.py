@@ -14,9 +14,9 @@ from garant.errors import OperatorError
 from services.console.screens.targets.outage_imports import OutageImports
 from services.console.screens.targets.screen import SCREEN
 from services.console.staff.request import RequestContext, StaffRequest
-from services.status.registry.outage_import.run import preview_import
 from shared.imports.outages.period import read_period_end, read_zone
 from shared.imports.outages.problems import SHOWN_MOST, ImportRefused, Problem
+from shared.imports.outages.run_import import preview_import
 from shared.imports.outages.table import Observations, read_outages
 from shared.imports.outages.targets import read_known_targets
 from shared.locales.durations import format_downtime_nowrap
@@ -59,7 +59,7 @@ def import_outages(request: StaffRequest) -> Response:
     if found.needs_answer:
         return render()
     try:
-        preview = preview_import(request.request.app.state.kafka, request.billing, found.spans, request.now)
+        preview = preview_import(request.status, request.billing, found.spans, request.now)
     except OperatorError as error:
         form.refuse("", "cost_unknown", why=str(error))
         return render()

@@ -31,11 +31,11 @@ from services.console.screens.targets.dependents import read_dependents
 from services.console.screens.targets.outage_summary import summarize_outage
 from services.console.screens.targets.screen import SCREEN, address_of, describe_result, grey_out_old
 from services.console.staff.request import RequestContext, StaffRequest
-from services.status.registry.outage_import.run import preview_correction
 from shared.imports.outages.run_import import digest_of
-from shared.imports.outages.spans import ObservedSpan
+from shared.imports.outages.spans import ObservedSpan, correction_event
 from shared.pages.forms import local_moment, name_choices
 from shared.previews.credit_preview import CreditPreview
+from shared.previews.fetch_preview import fetch_preview, wait_for_subscriptions
 from shared.web.refusals import ignore_refusal
 
 _CORRECT_TO: tuple[State, ...] = ("up", "down", "unmeasured")
@@ -117,7 +117,8 @@ def correct(request: StaffRequest, target: str) -> Response:
     if start and end and not start < end <= request.now:
         form.refuse("ends_at", "ends_wrong")
     if not form.errors and start and end and state:
-        review = review_change(request, ObservedSpan(target, start, end, state), (start, end, state))
+        event = correction_event(ObservedSpan(target, start, end, state), request.now)
+        review = review_change(request, event, (start, end, state))
         if form.values.get("confirmed") != review.digest:
             return _render_correction(request, target, "", "", review)
         starts_at, ends_at = format_instant(start), format_instant(end)
@@ -138,12 +139,13 @@ def correct(request: StaffRequest, target: str) -> Response:
     return _render_correction(request, target, "", "")
 
 
-def review_change(request: RequestContext, change: ObservedSpan | Event, typed: object) -> _Review:
+def review_change(request: RequestContext, change: Event, typed: object) -> _Review:
     """Previews the credits that `change` would cause. The result's digest is a hash of those credits and of
     the `typed` input, so a confirmation is valid only for this preview."""
     credits, problem = None, ""
     try:
-        credits = preview_correction(request.request.app.state.kafka, request.billing, change, request.now)
+        wait_for_subscriptions(request.billing)
+        credits = fetch_preview(request.status, request.billing, [change])
     except OperatorError as error:
         problem = str(error)
     return _Review(sha256(f"{typed!r} {digest_of([], credits)}".encode()).hexdigest(), credits, problem)

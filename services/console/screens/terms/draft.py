@@ -13,11 +13,12 @@ from fastapi.responses import Response
 from msgspec import Struct
 
 from garant.client import RequestRefused
+from garant.client.status.previews import COMPARE_TERMS
 from garant.client.status.terms import LIST_TERMS, PUBLISH_TERMS, TermsResponse
+from garant.errors import OperatorError
 from garant.events import TermsPublished
 from garant.money import format_amount
 from garant.terms import BUILT_IN_VERSION, WEEKDAYS
-from services.audit.what_if.api import ComparisonTask, TermsComparisons
 from services.console.screens.terms.controls import CONTROLS
 from services.console.screens.terms.customer_page import fetch_customer_page
 from services.console.screens.terms.field_values import ZONE, read_field
@@ -55,7 +56,7 @@ from services.console.screens.terms.word_fields import list_word_inputs
 from services.console.screens.terms.wording import describe_differences, describe_followable, name_plans
 from services.console.staff.request import RequestContext, StaffRequest
 from shared.calendar import add_months, list_zones, local_date, month_of
-from shared.previews.comparison import Comparison, sum_optional_figures
+from shared.previews.comparison import Comparison, ComparisonProgress, sum_optional_figures
 from shared.terms.drafts.draft_json import DraftInvalid, read_draft
 from shared.terms.drafts.preview import Preview, check_terms, preview_terms, request_body
 from shared.terms.drafts.shapes import SHAPES, shape_terms
@@ -66,8 +67,6 @@ from shared.terms.wording.describe import list_added_sentences
 from shared.user_input.errors import UnreadableValue
 from shared.user_input.terms_values import read_day
 
-_WAIT_S = 1.0
-"""How long a request for the result of a comparison waits. The browser asks again."""
 _NAMED_MOST = 200
 _ROW_BUTTONS = {field.item for field in all_fields() if field.item}
 _NOT_TYPED = ("form", "sent", "key", "then", "shown", "page_plan")
@@ -145,8 +144,7 @@ def _check_draft(request: RequestContext, then: str) -> Response | None:
         draft = msgspec.json.encode(request_body(terms)).decode()
         if then in ("compare", "compare_plan"):
             plan = name_open_plan(form.values, typed) if then == "compare_plan" else None
-            task = _compare(request, draft, plan, again=True)
-            return _render(request, comparison=_comparison_values(draft, task, plan))
+            return _render(request, comparison=_compare(request, draft, plan))
         check_terms(terms, request.status)
     except DraftInvalid as error:
         show_mistakes(form, typed, error.mistakes, request.locale)
@@ -171,11 +169,10 @@ def show_customer_page(request: StaffRequest) -> Response:
 
 
 @SCREEN.post("/comparison", *PUBLISHERS, is_routine=True)
-def show_comparison(request: StaffRequest) -> Response:
+def show_comparison(request: StaffRequest, asked_at: int = 0) -> Response:
     """Shows the progress or the result of comparing a draft with last year."""
     draft, plan = request.form.values.get("draft", ""), request.form.values.get("plan") or None
-    task = _compare(request, draft, plan)
-    return request.render("comparison.html", 200, **_comparison_values(draft, task, plan))
+    return request.render("comparison.html", 200, **_compare(request, draft, plan, asked_at))
 
 
 def _publish(request: RequestContext, terms: TermsPublished) -> Response:
@@ -275,7 +272,7 @@ def _render_review(request: RequestContext, draft: str, preview: Preview, *, is_
         typed={name: value for name, value in request.form.values.items() if name not in _NOT_TYPED},
         fingerprint=fingerprint(terms, preview),
         is_outdated="shown" in request.form.values,
-        **_comparison_values(draft, _compare(request, draft, again=True) if changes_credits else None),
+        **(_compare(request, draft) if changes_credits else _comparison_values(draft, None)),
     )
 
 
@@ -293,10 +290,16 @@ def _name_version(versions: list[TermsResponse], day: str) -> str:
 
 
 def _compare(
-    request: RequestContext, draft: str, plan: str | None = None, *, again: bool = False
-) -> ComparisonTask:
-    comparisons: TermsComparisons = request.request.app.state.comparisons
-    return comparisons.compare(_decode(draft), _WAIT_S, again=again, plan=plan)
+    request: RequestContext, draft: str, plan: str | None = None, asked_at: int = 0
+) -> dict[str, Any]:
+    """Returns the template values of a comparison. `asked_at` (ms) is when it was first asked."""
+    asked_at = min(asked_at or request.now, request.now)
+    body = {"draft": request_body(_decode(draft)), "plan": plan, "waited_s": (request.now - asked_at) / 1000}
+    try:
+        task = msgspec.convert(request.status.call(COMPARE_TERMS, body=body), ComparisonProgress)
+    except OperatorError as error:
+        task = ComparisonProgress(is_done=True, problem=str(error))
+    return _comparison_values(draft, task, plan) | {"asked_at": asked_at}
 
 
 def _decode(draft: str) -> TermsPublished:
@@ -306,7 +309,9 @@ def _decode(draft: str) -> TermsPublished:
         raise RequestRefused(str(error)) from None
 
 
-def _comparison_values(draft: str, task: ComparisonTask | None, plan: str | None = None) -> dict[str, Any]:
+def _comparison_values(
+    draft: str, task: ComparisonProgress | None, plan: str | None = None
+) -> dict[str, Any]:
     months = _sum_by_month(task.found) if task else []
     return {
         "draft": draft,

@@ -1,34 +1,40 @@
-"""Publishes history imported from a former monitor, as corrections. `garant outage import` and the console
-choose and order the corrections, because both first use the journal to preview the credits."""
+"""Plans and publishes history imported from a former monitor, as corrections. `garant outage import` and the
+console first ask for the plan, and send its corrections once a person has confirmed their credits."""
 
 from __future__ import annotations
 
 import asyncio
+from functools import partial
+from typing import Any
 
-from fastapi import APIRouter
+from fastapi import APIRouter, Response
 
 from garant.client.author import current_author
 from garant.errors import Conflict, InvalidRequest
 from garant.events import DowntimeCorrected, ImportBatch
 from garant.time import MINUTE, Instant
+from services.audit.previews.api import answer_from_worker
 from services.status.page.history.projection import PageProjection
 from services.status.page.history.target_history import (
     CorrectionIndex,
     TargetHistory,
     index_staff_corrections,
 )
+from services.status.registry.outage_import.run import plan_and_preview
 from services.status.registry.targets.target_view import TargetViews
 from services.status.runtime.event_publisher import EventPublisher
 from shared.clock import Clock
+from shared.requests.status.previews import ObservedHistory
 from shared.requests.status.targets import ImportedCorrections
+from shared.settings import KafkaSettings
 from shared.topics import UPTIME_CHANGES
 
 
 def import_routes(
-    projection: PageProjection, views: TargetViews, events: EventPublisher, clock: Clock
+    projection: PageProjection, views: TargetViews, events: EventPublisher, kafka: KafkaSettings, clock: Clock
 ) -> APIRouter:
-    """Builds the import route. It is async, because only the event loop may read the projection."""
-    routes = APIRouter()
+    """Builds the import routes. They are async, because only the event loop may read the projection."""
+    routes = APIRouter(tags=["targets"])
 
     @routes.post("/imported-corrections", status_code=204, dependencies=events.in_turn(UPTIME_CHANGES))
     async def import_corrections(body: ImportedCorrections) -> None:
@@ -57,5 +63,10 @@ def import_routes(
                 )
             )
             await asyncio.sleep(0.002)  # the journal orders records of different targets by their millisecond
+
+    @routes.post("/previews/outage-import", response_model=dict[str, Any])
+    async def preview_outage_import(body: ObservedHistory) -> Response:
+        """The corrections that would import this history, and their credits. Nothing is published."""
+        return await answer_from_worker(kafka, partial(plan_and_preview, kafka, body.spans, body.now))
 
     return routes

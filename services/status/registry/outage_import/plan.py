@@ -76,7 +76,7 @@ def _plan_target(
         measured.append((timeline.observed_until, NEVER))  # the next probe report will cover this time
         timeline = replace(timeline, through=max(timeline.through, end))
     present = spans_between(timeline, start, end, bridge_ms)
-    edges = sorted({edge for each in (*present, *measured, *by_people) for edge in (each[0], each[1])})
+    edges = sorted({int(edge) for each in (*present, *measured, *by_people) for edge in (each[0], each[1])})
     kept: list[KeptSpan] = []
     new_ms = replaced_ms = 0
     for piece in _cut(wanted, edges):

@@ -28,7 +28,6 @@ from services.status.page.content.config import new_id
 from services.status.page.content.model import Figure, Month
 from services.status.page.history.projection import PageProjection
 from services.status.page.history.target_name import name_of_target
-from services.status.registry.outage_import.api import import_routes
 from services.status.registry.targets.checks import check_timeouts, describe_checks, merge_checks
 from services.status.registry.targets.latest_results import LatestResults, Results
 from services.status.registry.targets.reference_hosts import reference_routes
@@ -73,7 +72,6 @@ def target_routes(
     """Builds the target routes. They are async, because only the event loop may read the projection.
     `check_unused` raises Conflict if subscriptions have a target."""
     routes = APIRouter(tags=["targets"])
-    routes.include_router(import_routes(projection, views, events, clock))
     routes.include_router(reference_routes(projection, results, events))
 
     def find(target: str) -> TargetView:
