@@ -28,7 +28,7 @@ from services.console.access.browser_security import BrowserSecurity
 from services.console.access.errors import RoleMissing
 from services.console.access.sessions import Sessions
 from services.console.lookups.service_health import read_counters
-from services.console.screens.targets.outage_imports import OutageImports
+from services.console.screens.targets.import_outages import OutageImports
 from services.console.settings import SESSION_KEY, ConsoleSettings
 from services.console.staff import email_sign_in
 from services.console.staff.live_updates import LiveUpdates

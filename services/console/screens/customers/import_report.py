@@ -10,7 +10,7 @@ from typing import Any
 
 from garant.events import SubscriptionStarted
 from garant.money import format_amount
-from services.console.screens.customers.following_credits import describe_credits
+from services.console.screens.customers.subscriptions import describe_credits
 from services.console.staff.request import RequestContext
 from shared.imports.customers.findings import Finding
 from shared.imports.customers.report import PlannedInvoice, Price, Report, sum_totals

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from datetime import date
 from functools import partial
@@ -33,10 +33,10 @@ from garant.client.billing.subscriptions import (
 )
 from garant.client.endpoint import Endpoint
 from garant.client.status.expected_credits import fetch_expected_total
-from garant.events import SubscriptionCancelled
+from garant.errors import OperatorError
+from garant.events import Event, SubscriptionCancelled
 from garant.events.codec import decode_event, encode
 from garant.money import format_amount, parse_amount
-from services.console.screens.customers.following_credits import describe_credits
 from services.console.screens.customers.late_invoices import read_invoices_to_void, void_invoices
 from services.console.screens.customers.new_ids import propose_subscription, read_ids, refuse_account
 from services.console.screens.customers.screen import LANGUAGE_CHOICES, SCREEN, address_of, comes_from_stripe
@@ -47,6 +47,7 @@ from shared.calendar import month_of
 from shared.pages.form_merge import merge_ids
 from shared.pages.forms import name_choices
 from shared.previews.credit_preview import CreditPreview
+from shared.previews.fetch_preview import fetch_preview
 from shared.targets.default_target import choose_default_target, needs_target
 from shared.terms.drafts.quota_currency import fetch_quota_mismatch
 from shared.terms.plan_names import fetch_plans
@@ -541,3 +542,11 @@ def name_plans(request: RequestContext, current: str | None = None) -> list[tupl
 
 def name_deployments(request: RequestContext) -> list[tuple[str, str]]:
     return name_choices(request.locale, "deployment", DEPLOYMENTS)
+
+
+def describe_credits(request: RequestContext, events: Sequence[Event]) -> dict[str, Any]:
+    """Returns template values: the `credits` that `events` would cause, or an error as `credits_unknown`."""
+    try:
+        return {"credits": fetch_preview(request.status, request.billing, events)}
+    except OperatorError as error:
+        return {"credits_unknown": str(error)}

@@ -20,7 +20,7 @@ from services.status.page.history.target_history import (
     TargetHistory,
     index_staff_corrections,
 )
-from services.status.registry.outage_import.run import plan_and_preview
+from services.status.registry.outage_import.preview import plan_and_preview
 from services.status.registry.targets.target_view import TargetViews
 from services.status.runtime.event_publisher import EventPublisher
 from shared.clock import Clock
