@@ -20,6 +20,7 @@ from garant.events import Event
 from garant.home import home_folder
 from garant.money import format_amount
 from services.audit.previews.credit_preview import preview_credits
+from shared.clock import wall_clock
 from shared.kafka.wait import wait_for_broker
 from shared.previews.credit_preview import CreditChange, CreditPreview
 from shared.previews.fetch_preview import mark_held
@@ -49,7 +50,7 @@ def try_preview(events: Sequence[Event]) -> CreditPreview | None:
     """Returns the credits that would follow from `events`. If the journal cannot be read, prints a warning on
     standard error and returns None."""
     try:
-        return mark_held(BILLING, preview_credits(reach_kafka(), events))
+        return mark_held(BILLING, preview_credits(reach_kafka(), events, wall_clock()))
     except OperatorError as error:
         report_unknown(error)
         return None

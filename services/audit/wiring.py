@@ -16,7 +16,7 @@ from services.audit.evidence.builder import EvidenceBuilder
 from services.audit.figures.api import account_routes, consequence_routes, late_fact_routes
 from services.audit.figures.expected_api import expected_credit_routes
 from services.audit.figures.reported_spans import ReportedSpan
-from services.audit.previews.api import preview_routes
+from services.audit.previews.api import credit_preview_routes
 from services.audit.replay.follow_journal import follow_journal
 from services.audit.replay.replica import JournalReplica
 from services.audit.reports.api import keep_report_ready, report_routes
@@ -66,7 +66,7 @@ class Audit:
             change_routes(self.changes),
             consequence_routes(replica, clock, targets.read_spans),
             expected_credit_routes(replica, clock),
-            preview_routes(self._kafka, clock),
+            credit_preview_routes(self._kafka, clock),
             what_if_routes(self._kafka),
             report_routes(self._report, clock),
             account_budget_routes(replica, clock),

@@ -28,7 +28,6 @@ from services.console.access.browser_security import BrowserSecurity
 from services.console.access.errors import RoleMissing
 from services.console.access.sessions import Sessions
 from services.console.lookups.service_health import read_counters
-from services.console.screens.targets.import_outages import OutageImports
 from services.console.settings import SESSION_KEY, ConsoleSettings
 from services.console.staff import email_sign_in
 from services.console.staff.live_updates import LiveUpdates
@@ -43,6 +42,7 @@ from shared.pages.credits.evidence_files import EvidenceFiles
 from shared.pages.errors import ForeignForm, SignInNeeded
 from shared.pages.forms import describe_refusal
 from shared.pages.preparing import show_preparation
+from shared.runtime.background_tasks import BackgroundTasks
 from shared.runtime.demonstration import read_step
 from shared.runtime.metrics import register_process_metrics
 from shared.security.tokens import service_token
@@ -97,7 +97,7 @@ def build_app(
     app.state.kafka = kafka
     app.state.explanations = CreditExplanations(kafka)
     app.state.evidence = EvidenceFiles(kafka)
-    app.state.outage_imports = OutageImports(lambda: live.announce_from_thread("outage-imports"))
+    app.state.outage_imports = BackgroundTasks("import", keep=100, at_a_time=1)
     registry = CollectorRegistry()
     register_process_metrics(registry, "console")
     add_health(app, live=lambda: [], ready=lambda: [], registry=registry)

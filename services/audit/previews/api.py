@@ -24,7 +24,7 @@ _THREADS = ThreadPoolExecutor(2, "preview")
 """Each thread waits for one worker process. Further previews wait for their turn, and hold no thread."""
 
 
-def preview_routes(kafka: KafkaSettings, clock: Clock) -> APIRouter:
+def credit_preview_routes(kafka: KafkaSettings, clock: Clock) -> APIRouter:
     routes = APIRouter(tags=["previews"])
 
     @routes.post("/previews/credits", response_model=dict[str, Any])

@@ -3,7 +3,6 @@ them to a copy of the present history. Nothing is published or stored."""
 
 from __future__ import annotations
 
-import time
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from datetime import date
@@ -50,13 +49,11 @@ ComingOutage = tuple[str, int, int]
 """A target, and the start and end (ms) of a time in which it is expected to be down."""
 
 
-def preview_credits(
-    settings: KafkaSettings, events: Sequence[Event], now: int | None = None
-) -> CreditPreview:
+def preview_credits(settings: KafkaSettings, events: Sequence[Event], now: int) -> CreditPreview:
     """Returns the changes to credits if `events` were published in this order at `now` (ms). Raises
     OperatorError if the journal cannot be read."""
     with open_histories(settings) as histories:
-        return preview_on(histories, events, now or time.time_ns() // 1_000_000)
+        return preview_on(histories, events, now)
 
 
 def preview_on(histories: PresentHistories, events: Sequence[Event], now: int) -> CreditPreview:

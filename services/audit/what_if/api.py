@@ -21,7 +21,6 @@ from shared.runtime.background_tasks import BackgroundTask, BackgroundTasks
 from shared.settings import KafkaSettings
 from shared.terms.drafts.draft_json import DraftInvalid, read_draft
 
-_KEPT_MOST = 20
 _PROCESSES = 2
 _WAIT_S = 1.0
 
@@ -42,7 +41,7 @@ class ComparisonTask(BackgroundTask):
 
 def what_if_routes(kafka: KafkaSettings) -> APIRouter:
     routes = APIRouter(tags=["previews"])
-    tasks = BackgroundTasks[ComparisonTask]("comparison", _KEPT_MOST, at_a_time=1)
+    tasks = BackgroundTasks[ComparisonTask]("comparison", keep=20, at_a_time=1)
 
     def replay(draft: TermsPublished, plan: str | None, task: ComparisonTask) -> None:
         task.found = compare_terms(KafkaJournal(kafka), overrule_terms(draft, plan), task, _PROCESSES)

@@ -6,12 +6,13 @@ from __future__ import annotations
 import json
 from collections import Counter
 from types import SimpleNamespace
+from unittest.mock import patch
 
 import pytest
 from aiokafka.errors import KafkaConnectionError
 
 from cli.outages import review
-from garant.client import STATUS
+from garant.client import STATUS, ServiceAway
 from garant.errors import OperatorError
 from garant.events import TargetObserved, TargetStateChanged
 from garant.events.codec import decode_credit, decode_event
@@ -20,6 +21,7 @@ from garant.time import DAY, MINUTE, parse_instant
 from services.audit.previews.credit_preview import preview_credits
 from services.sla.runtime.journal import has_reached_rules
 from services.sla.runtime.journal_entries import RULES as RULES_HEADER
+from shared.clock import wall_clock
 from shared.imports.outages.targets import read_known_targets
 from shared.kafka.blocking_reader import Record, read_topic
 from shared.kafka.cloudevents import IMPORTED
@@ -92,7 +94,10 @@ def test_the_credits_that_follow_are_those_that_were_shown(billing, topics, tmp_
         assert count_records(topics) == count
 
         latecomer = subscription(4, "mail")
-        later = {one.credit: format_amount(one.after) for one in preview_credits(topics, [latecomer]).changes}
+        later = {
+            one.credit: format_amount(one.after)
+            for one in preview_credits(topics, [latecomer], wall_clock()).changes
+        }
         assert len(later) == 2
         publish(topics, latecomer)
         eventually(lambda: credits_by_name(topics) == promised | later)
@@ -111,8 +116,21 @@ def test_the_credits_that_follow_are_those_that_were_shown(billing, topics, tmp_
     monkeypatch.setenv("GARANT_HOME", str(tmp_path))
     corrected = run("target correct shop down", *SHORT)
     assert (corrected.exit_code, corrected.stdout.splitlines()[0]) == (0, "target: shop")
-    assert "cannot be shown" in corrected.stderr
-    assert "GARANT_KAFKA_BOOTSTRAP" in refusal("target correct shop up", *SHORT, "--dry-run")
+    assert "cannot be shown" not in corrected.stderr
+    assert "credit" in garant("target correct shop up", *SHORT, "--dry-run").lower()
+
+    with patch("cli.outages.review.fetch_preview", side_effect=ServiceAway("Kafka cannot be read")):
+        assert "Kafka cannot be read" in refusal("target correct shop up", *SHORT, "--dry-run")
+        corrected = run(
+            "target correct shop up",
+            "--from",
+            "2025-10-02T00:00:00Z",
+            "--until",
+            "2025-10-02T00:05:00Z",
+            "--reason",
+            "Wrong",
+        )
+    assert (corrected.exit_code, "cannot be shown" in corrected.stderr) == (0, True)
 
 
 def test_an_open_incident_ends_where_garant_measured_and_a_later_export_corrects_it(
@@ -170,7 +188,7 @@ def test_a_failure_while_the_snapshot_is_read_does_not_stand_in_the_way_of_a_cor
 
     monkeypatch.setattr("services.audit.replay.present_history.restore_history", fail)
     with pytest.raises(OperatorError, match="cannot be read"):  # a correction goes on after this one
-        preview_credits(topics, [subscription(1, "shop")])
+        preview_credits(topics, [subscription(1, "shop")], wall_clock())
 
 
 @pytest.mark.parametrize(("rules", "expected"), [([], True), (["5"], False), (["5", "6"], True)])

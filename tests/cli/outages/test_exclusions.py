@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from datetime import date
-from unittest.mock import patch
 
 import pytest
 from msgspec.structs import replace
@@ -14,7 +13,6 @@ from garant.events.codec import encode
 from garant.terms import Clause, Texts
 from garant.time import DAY, HOUR, Instant, format_instant
 from shared.clock import wall_clock
-from shared.kafka.permissions import PermissionMissing
 from tests.cli.kit.commands import garant, garant_json, run
 from tests.cli.kit.outage_imports import billing as billing
 from tests.cli.kit.outage_imports import count_records, subscription
@@ -78,11 +76,9 @@ def test_downtime_is_excluded_once_and_withdrawn(billing, topics, tmp_path):
             True,
             False,
         )
-        with patch("cli.outages.review.preview_correction", side_effect=PermissionMissing("an operator")):
-            back = f"{lost['credit']}: CHF 0.00 -> {lost['before']}"
-            eventually(
-                lambda: back in garant("target withdraw-exclusion shop", made["exclusion"], "--dry-run")
-            )
+        withdrawal = f"{ROUTE}/{made['exclusion']}/withdrawal"
+        back = eventually(lambda: STATUS.post(withdrawal, {"dry_run": True})["credits"])
+        assert [(one["credit"], one["after"]) for one in back] == [(lost["credit"], lost["before"])]
         for _ in range(2):
             garant("target withdraw-exclusion shop", made["exclusion"], "--by", "otto")
         assert count_records(topics) == before + 2

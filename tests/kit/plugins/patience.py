@@ -22,7 +22,7 @@ _LIMITS = {
     "services.portal.pages.evidence": ["_WAIT_S"],
     "services.console.screens.credits.credit": ["_EVIDENCE_WAIT_S"],
     "shared.pages.credits.explanation": ["_WAIT_S"],
-    "services.console.screens.terms.draft": ["_WAIT_S"],
+    "services.audit.what_if.api": ["_WAIT_S"],
     "services.console.staff.conditions": ["_WAIT_S"],
     "services.audit.reports.report": ["_REFRESH_S"],
     "services.status.alerts.dispatch": ["_NAMES_WAIT_S", "_PATIENCE_S"],

@@ -56,7 +56,7 @@ def _find_class(name: str) -> str:
             "garant/client", "shared/requests", "shared/pages", "services/console", "services/portal"
         ),
         _list_classes("garant", "shared"),
-        _list_classes("services/audit", "services/sla", "services/status/registry/outage_import"),
+        _list_classes("services/audit", "services/sla"),
     ):
         found = [one for one in classes if f".{one}".endswith(f".{name}")]
         if len(found) > 1:

@@ -3,9 +3,8 @@ confirmation. The file stays in the browser, which sends it again each time."""
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from functools import partial
-from typing import Any
+from typing import Any, cast
 
 from fastapi.responses import Response
 from msgspec.structs import asdict
@@ -14,6 +13,7 @@ from garant.choices import Role
 from garant.client import ServiceClient
 from garant.errors import OperatorError
 from services.console.screens.targets.screen import SCREEN
+from services.console.staff.live_updates import LiveUpdates
 from services.console.staff.request import RequestContext, StaffRequest
 from shared.imports.outages.period import read_period_end, read_zone
 from shared.imports.outages.problems import SHOWN_MOST, ImportRefused, Problem
@@ -31,6 +31,18 @@ from shared.user_input.sheets.tables import MAX_TABLE_BYTES
 
 _DATE_ORDERS: dict[str, DateOrder | None] = {"US": "month-first", "CA": None, "PH": None, "": None}
 """The date order in the countries that do not always put the day first. None means either order."""
+
+
+class ImportTask(BackgroundTask):
+    """A confirmed import. It runs in the background, so that it goes on when its page is closed. It has
+    `total` corrections, of which `published` are sent. Billing will hold `credits` credits for staff."""
+
+    def __init__(self, preview: ImportPreview) -> None:
+        super().__init__()
+        plan, self.credits = preview.plan, len(preview.credits.imported)
+        self.total, self.published = len(plan.corrections), 0
+        self.targets = len({each.target for each in plan.corrections})
+        self.outages = sum(each.state == "down" for each in plan.corrections)
 
 
 @SCREEN.get("/outages/import")
@@ -66,7 +78,8 @@ def import_outages(request: StaffRequest) -> Response:
         form.refuse("", "cost_unknown", why=str(error))
         return render()
     if form.values.get("confirmed") == preview.digest:
-        _imports(request).start(preview, request.status)
+        publish = partial(_publish, preview.plan, request.status, request.request.app.state.live)
+        _imports(request).request(preview.digest, partial(ImportTask, preview), publish, again=True)
         return request.redirect(f"/targets/outages/import/{preview.digest}")
     is_outdated = bool(form.values.get("confirmed"))
     return render(preview=preview, ignored=found.ignored_columns, is_outdated=is_outdated)
@@ -78,9 +91,19 @@ def show_import(request: StaffRequest, digest: str) -> Response:
     return request.render("import_progress.html", task=_imports(request).find(digest))
 
 
-def _imports(request: RequestContext) -> OutageImports:
-    imports: OutageImports = request.request.app.state.outage_imports
-    return imports
+def _imports(request: RequestContext) -> BackgroundTasks[ImportTask]:
+    return cast(BackgroundTasks[ImportTask], request.request.app.state.outage_imports)
+
+
+def _publish(plan: ImportPlan, status: ServiceClient, live: LiveUpdates, task: ImportTask) -> None:
+    def advance(corrections: int) -> None:
+        task.published += corrections
+        live.announce_from_thread("outage-imports")
+
+    try:
+        publish_import(status, plan, advance)
+    finally:
+        advance(0)  # updates are sent after a short delay, by when the task is done
 
 
 def _read_observations(request: RequestContext) -> Observations | None:
@@ -133,45 +156,3 @@ def _render(request: RequestContext, **found: Any) -> Response:
         "is_outdated": False,
     }
     return request.render("import_outages.html", most_bytes=MAX_TABLE_BYTES, **(nothing | found))
-
-
-_KEPT_MOST = 100
-
-
-class ImportTask(BackgroundTask):
-    """An outage import. It has `total` corrections, and `published` counts those that are sent so far.
-    Billing will hold `credits` credits until staff say whether they are paid."""
-
-    def __init__(self, preview: ImportPreview) -> None:
-        super().__init__()
-        plan, self.credits = preview.plan, len(preview.credits.imported)
-        self.total, self.published = len(plan.corrections), 0
-        self.targets = len({each.target for each in plan.corrections})
-        self.outages = sum(each.state == "down" for each in plan.corrections)
-
-
-class OutageImports:
-    """Runs confirmed outage imports one at a time, and calls `announce` to make their pages reload."""
-
-    def __init__(self, announce: Callable[[], None]) -> None:
-        self._announce = announce
-        self._tasks = BackgroundTasks[ImportTask]("import", _KEPT_MOST, at_a_time=1)
-
-    def start(self, preview: ImportPreview, status: ServiceClient) -> None:
-        """Starts publishing the preview's plan, unless it is already running. The digest identifies it."""
-        publish = partial(self._publish, preview.plan, status)
-        self._tasks.request(preview.digest, partial(ImportTask, preview), publish, again=True)
-
-    def find(self, digest: str) -> ImportTask | None:
-        """Returns the import with this preview `digest`, or None if this console has not started it."""
-        return self._tasks.find(digest)
-
-    def _publish(self, plan: ImportPlan, status: ServiceClient, task: ImportTask) -> None:
-        def advance(corrections: int) -> None:
-            task.published += corrections
-            self._announce()
-
-        try:
-            publish_import(status, plan, advance)
-        finally:
-            self._announce()  # updates are sent after a short delay, by when the task is done

@@ -239,7 +239,7 @@ def _render(
         regions=suggest_regions(request.locale.language, request.profile.country or "CH"),
         added=added,
         **list_word_inputs(fields, request.profile),
-        **(comparison or _comparison_values("", None)),
+        **(comparison or _list_results("", None)),
     )
     response.headers["Garant-Draft"] = "keep"
     return response
@@ -272,7 +272,7 @@ def _render_review(request: RequestContext, draft: str, preview: Preview, *, is_
         typed={name: value for name, value in request.form.values.items() if name not in _NOT_TYPED},
         fingerprint=fingerprint(terms, preview),
         is_outdated="shown" in request.form.values,
-        **(_compare(request, draft) if changes_credits else _comparison_values(draft, None)),
+        **(_compare(request, draft, None) if changes_credits else _list_results(draft, None)),
     )
 
 
@@ -289,9 +289,7 @@ def _name_version(versions: list[TermsResponse], day: str) -> str:
     return next(name for name in candidates if name not in names)
 
 
-def _compare(
-    request: RequestContext, draft: str, plan: str | None = None, asked_at: int = 0
-) -> dict[str, Any]:
+def _compare(request: RequestContext, draft: str, plan: str | None, asked_at: int = 0) -> dict[str, Any]:
     """Returns the template values of a comparison. `asked_at` (ms) is when it was first asked."""
     asked_at = min(asked_at or request.now, request.now)
     body = {"draft": request_body(_decode(draft)), "plan": plan, "waited_s": (request.now - asked_at) / 1000}
@@ -299,7 +297,7 @@ def _compare(
         task = msgspec.convert(request.status.call(COMPARE_TERMS, body=body), ComparisonProgress)
     except OperatorError as error:
         task = ComparisonProgress(is_done=True, problem=str(error))
-    return _comparison_values(draft, task, plan) | {"asked_at": asked_at}
+    return _list_results(draft, task, plan) | {"asked_at": asked_at}
 
 
 def _decode(draft: str) -> TermsPublished:
@@ -309,9 +307,7 @@ def _decode(draft: str) -> TermsPublished:
         raise RequestRefused(str(error)) from None
 
 
-def _comparison_values(
-    draft: str, task: ComparisonProgress | None, plan: str | None = None
-) -> dict[str, Any]:
+def _list_results(draft: str, task: ComparisonProgress | None, plan: str | None = None) -> dict[str, Any]:
     months = _sum_by_month(task.found) if task else []
     return {
         "draft": draft,

@@ -24,9 +24,10 @@ from services.billing.tables import invoice_emails
 from services.support.tables import notifications
 from shared.database import write_transaction
 from shared.imports.customers.sla_preview import add_sla_preview
-from tests.cli.kit.commands import garant, garant_json, run
+from tests.cli.kit.commands import garant, garant_json, run, serve_api
+from tests.services.audit.kit.previews import add_previews
 from tests.services.billing.kit.basics import ON_BOTH, credit, lines
-from tests.services.billing.kit.customer_imports import ADDRESS, MUSTER, SOLD, open_vendor
+from tests.services.billing.kit.customer_imports import ADDRESS, MUSTER, SOLD, build_status, open_vendor
 from tests.services.billing.kit.seller import close_month
 from tests.services.console.kit.console import new_console, sign_in
 from tests.services.console.kit.customer_import import read_seen, send
@@ -193,11 +194,11 @@ def test_the_preview_shows_the_credits_for_recorded_outages(vendor, topics, tmp_
     ]
 
     console = new_console(tmp_path, vendor.billing.clock)
-    console.app.state.kafka = topics
     sign_in(console, "bruno")
-    preview = send(console, ended)
-    assert "have an end date and earn credits: 1." in preview.text
-    result = send(console, ended, seen=read_seen(preview))
+    with serve_api(add_previews(build_status(), topics), "status"):
+        preview = send(console, ended)
+        assert "have an end date and earn credits: 1." in preview.text
+        result = send(console, ended, seen=read_seen(preview))
     assert "rows imported" in result.text
     assert "cover days in the past" not in preview.text + result.text
 

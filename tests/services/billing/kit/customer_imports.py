@@ -82,9 +82,9 @@ def reach_support() -> PeerClient:
     return PeerClient(SUPPORT.url, lambda: TOKEN, "GARANT_BILLING_SUPPORT")
 
 
-@contextmanager
-def open_vendor(billing: Billing, kind: str, folder: Path) -> Iterator[Vendor]:
-    rules, status = rules_with_seller(folder), FastAPI()
+def build_status() -> FastAPI:
+    """A made-up status service that has the `TARGETS`."""
+    status = FastAPI()
     status.get("/removed-targets")(lambda: {"legacy": "Old server"})
     status.get("/measuring")(lambda: dict.fromkeys(TARGETS, "measured"))
     status.get("/targets")(
@@ -95,6 +95,12 @@ def open_vendor(billing: Billing, kind: str, folder: Path) -> Iterator[Vendor]:
             ),
         ]
     )
+    return status
+
+
+@contextmanager
+def open_vendor(billing: Billing, kind: str, folder: Path) -> Iterator[Vendor]:
+    rules, status = rules_with_seller(folder), build_status()
     with (
         support_database(kind, folder) as support,
         serve_api(build_support_api(support, SupportSettings(), TOKEN, billing.clock, list, list), "support"),

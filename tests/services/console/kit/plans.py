@@ -8,6 +8,7 @@ from fastapi import FastAPI
 from services.billing.api import build_api
 from tests.cli.kit.commands import TOKEN, serve_api
 from tests.kit.databases import SetClock
+from tests.services.audit.kit.previews import add_previews
 from tests.services.billing.kit.basics import RULES, Billing, billing_database
 from tests.services.console.kit.console import answer_batches, form_token, new_console, sign_in
 
@@ -22,10 +23,12 @@ SOLD = {
 
 
 @pytest.fixture
-def billing(tmp_path, clean_environment):
+def billing(tmp_path, clean_environment, request):
     clock = SetClock("2026-01-15T12:00:00.000Z")
     clean_environment.setenv("GARANT_SLA_URL", "http://127.0.0.1:1")
     others = answer_batches(FastAPI())
+    if "topics" in request.fixturenames:
+        add_previews(others, request.getfixturevalue("topics"))
     others.get("/{path:path}")(lambda path: {} if path == "measuring" else [])
     with (
         billing_database("sqlite", tmp_path) as engine,

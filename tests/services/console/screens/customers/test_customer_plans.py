@@ -12,6 +12,7 @@ from garant.events.sla import QuarterFigures
 from services.audit.previews.credit_preview import preview_credits
 from services.billing.credits.holds.store import store_closed_months
 from services.billing.subscriptions.store import record_event
+from shared.clock import wall_clock
 from shared.kafka.publish import publish_events
 from tests.cli.kit.commands import garant
 from tests.kit.plans import NO_UPTIME, QUARTERLY, with_plans
@@ -98,7 +99,7 @@ def test_a_credit_that_rests_on_an_unknown_target_leads_to_its_correction(billin
     billing.start()
     publish_short_outage(topics, with_plans())
     typo = changed("2025-11-03", targets=("T-1", "<shpo>"))
-    preview = preview_credits(topics, [typo])
+    preview = preview_credits(topics, [typo], wall_clock())
     (credit,) = preview.revisions
     assert [one.credit for one in preview.due_to_gaps] == [credit.credit]
     billing.book(credit)

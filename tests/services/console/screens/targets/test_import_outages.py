@@ -13,6 +13,7 @@ from garant.client import BILLING, STATUS
 from shared.user_input.sheets.tables import MAX_TABLE_BYTES
 from tests.cli.kit.commands import serve_api
 from tests.kit.waiting import eventually
+from tests.services.audit.kit.previews import add_previews
 from tests.services.console.kit.running import find_accessibility_problems
 from tests.shared.kit.outage_tables import MIXED, incident, update
 
@@ -116,7 +117,7 @@ def test_a_progress_bar_follows_the_import_across_a_reload_to_its_end(browser, s
         expect(page.get_by_text("0 of 120 periods imported")).to_be_visible()
 
     with (
-        serve_api(status, "status"),
+        serve_api(add_previews(status, topics), "status"),
         browser.new_page(base_url=start_console(), locale="en-GB") as page,
     ):
         state, bar = page.locator("#import-state"), page.get_by_role("progressbar", name="Import outages")
@@ -169,7 +170,10 @@ def test_an_incident_that_is_still_open_today_is_pointed_out_and_imported(browse
     status.add_api_route("/imported-corrections", lambda: Response(status_code=204), methods=["POST"])
     start = (today - timedelta(hours=5)).isoformat()
     table = f"service_name,created_at,resolved_at,urgency\nShop,{start},,high\nShop,{start},,low"
-    with serve_api(status, "status"), browser.new_page(base_url=start_console(), locale="en-GB") as page:
+    with (
+        serve_api(add_previews(status, topics), "status"),
+        browser.new_page(base_url=start_console(), locale="en-GB") as page,
+    ):
         page.goto("/sign-in?after=/targets/outages/import")
         page.get_by_role("button", name="Olga").click()
         page.get_by_label("Or type").fill(table)
@@ -187,7 +191,10 @@ def test_statuspages_json_asks_about_partial_outages_and_lists_what_it_skips(bro
     list_targets(status, moved="Shop")
     status.add_api_route("/imported-corrections", lambda: Response(status_code=204), methods=["POST"])
     content = json.dumps({"incidents": [MIXED, incident(update("08:00"), name="<b>Logins</b> fail")]})
-    with serve_api(status, "status"), browser.new_page(base_url=start_console(), locale="en-GB") as page:
+    with (
+        serve_api(add_previews(status, topics), "status"),
+        browser.new_page(base_url=start_console(), locale="en-GB") as page,
+    ):
         page.goto("/sign-in?after=/targets/outages/import")
         page.get_by_role("button", name="Olga").click()
         file = {"name": "incidents.json", "mimeType": "application/json", "buffer": content.encode()}
@@ -211,7 +218,10 @@ def test_statuspages_json_asks_about_partial_outages_and_lists_what_it_skips(bro
 def test_outages_can_be_typed_instead_of_a_file(browser, start_console, topics):
     status = FastAPI()
     list_targets(status, typed="Shop")
-    with serve_api(status, "status"), browser.new_page(base_url=start_console(), locale="en-GB") as page:
+    with (
+        serve_api(add_previews(status, topics), "status"),
+        browser.new_page(base_url=start_console(), locale="en-GB") as page,
+    ):
         page.goto("/sign-in?after=/targets/outages/import")
         page.get_by_role("button", name="Olga").click()
         field, preview = page.get_by_label("Or type"), page.get_by_role("button", name="Preview credits")
@@ -233,7 +243,10 @@ def test_a_history_without_any_outage_needs_only_its_targets(browser, start_cons
     status = FastAPI()
     list_targets(status, calm="Calm")
     status.add_api_route("/imported-corrections", lambda: Response(status_code=204), methods=["POST"])
-    with serve_api(status, "status"), browser.new_page(base_url=start_console(), locale="fr-CH") as page:
+    with (
+        serve_api(add_previews(status, topics), "status"),
+        browser.new_page(base_url=start_console(), locale="fr-CH") as page,
+    ):
         page.goto("/sign-in?after=/targets/outages/import")
         page.get_by_role("button", name="Olga").click()
         page.locator("#field-observed_from").fill("2025-01-01")
