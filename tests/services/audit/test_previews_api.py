@@ -54,7 +54,8 @@ def status(topics, monkeypatch):
 def test_a_preview_includes_unrecorded_events_and_publishes_nothing(status, topics):
     before = partition_offsets(topics, SUBSCRIPTION_EVENTS, UPTIME_CHANGES)
     preview = fetch_preview(status, BILLING, [GOLD])
-    assert preview == preview_credits(topics, [GOLD], NOW)
+    computed = preview_credits(topics, [GOLD], NOW)
+    assert (preview.changes, encode(preview)) == (computed.changes, encode(computed))
     assert ([change.after for change in preview.changes], preview.unrecorded > 0) == ([329], True)
     assert partition_offsets(topics, SUBSCRIPTION_EVENTS, UPTIME_CHANGES) == before
 
