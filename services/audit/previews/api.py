@@ -3,20 +3,17 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from typing import Any
 
 from fastapi import APIRouter, Response
 
-from garant.errors import InvalidRequest, OperatorError, Unavailable
-from garant.events.codec import Undecodable, decode_event, encode
-from services.audit.previews.credit_preview import preview_credits
+from garant.errors import Unavailable
+from services.audit.previews.credit_preview import encode_preview, preview_texts
 from services.audit.replay.worker_processes import ProcessKilled, run_tasks
 from shared.clock import Clock
-from shared.kafka.wait import wait_for_broker
-from shared.previews.credit_preview import CreditPreview
 from shared.requests.status.previews import PreviewedEvents
 from shared.settings import KafkaSettings
 
@@ -30,7 +27,7 @@ def credit_preview_routes(kafka: KafkaSettings, clock: Clock) -> APIRouter:
     @routes.post("/previews/credits", response_model=dict[str, Any])
     async def preview_events(body: PreviewedEvents) -> Response:
         """The changes to credits that these events would cause. Nothing is published."""
-        return await answer_from_worker(kafka, partial(_preview, kafka, body.events, clock()))
+        return await answer_from_worker(kafka, partial(preview_texts, kafka, body.events, clock()))
 
     return routes
 
@@ -38,21 +35,9 @@ def credit_preview_routes(kafka: KafkaSettings, clock: Clock) -> APIRouter:
 async def answer_from_worker(kafka: KafkaSettings, preview: Callable[[], object]) -> Response:
     """Calls `preview` in a worker process, and answers with its result as JSON. Raises InvalidRequest if it
     cannot decode its input, and Unavailable if it cannot read the journal or finish."""
-    results = run_tasks([partial(_encode_result, kafka, preview)], 2, (__name__,))
+    results = run_tasks([partial(encode_preview, kafka, preview)], 2, (encode_preview.__module__,))
     try:
         (_, content), _ = await asyncio.wrap_future(_THREADS.submit(lambda: list(results)))
-    except MemoryError, ProcessKilled:
-        raise Unavailable("The status service's preview was cut short. Check its memory limit.") from None
+    except ProcessKilled as error:
+        raise Unavailable(str(error)) from None
     return Response(content, media_type="application/json")
-
-
-def _encode_result(kafka: KafkaSettings, preview: Callable[[], object]) -> Iterator[bytes]:
-    try:
-        wait_for_broker(kafka.model_copy(update={"wait_s": 0.0}))
-        yield encode(preview())
-    except (Undecodable, OperatorError) as error:
-        raise (InvalidRequest if isinstance(error, Undecodable) else Unavailable)(str(error)) from None
-
-
-def _preview(kafka: KafkaSettings, events: list[str], now: int) -> CreditPreview:
-    return preview_credits(kafka, [decode_event(event.encode()) for event in events], now)

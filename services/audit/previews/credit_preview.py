@@ -4,12 +4,13 @@ them to a copy of the present history. Nothing is published or stored."""
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from datetime import date
 from typing import Any
 
 from msgspec.structs import replace
 
+from garant.errors import InvalidRequest, OperatorError, Unavailable
 from garant.events import (
     CreditGranted,
     EmittedEvent,
@@ -18,7 +19,7 @@ from garant.events import (
     JournalPosition,
     QuotaWarned,
 )
-from garant.events.codec import encode, encode_entry
+from garant.events.codec import Undecodable, decode_event, encode, encode_entry
 from services.audit.figures.period_figures import month_of_credit, period_figures, rights_to_terminate
 from services.audit.figures.present_timelines import forecast_timeline
 from services.audit.replay.present_history import PresentHistories, open_histories
@@ -35,6 +36,7 @@ from services.sla.runtime.imported_credits import find_imported
 from services.sla.runtime.renewed_deadlines import apply_entry, renew_at_close
 from shared import calendar
 from shared.figures.gaps import read_basis
+from shared.kafka.wait import wait_for_broker
 from shared.previews.credit_preview import (
     ChangeKind,
     CreditChange,
@@ -54,6 +56,20 @@ def preview_credits(settings: KafkaSettings, events: Sequence[Event], now: int) 
     OperatorError if the journal cannot be read."""
     with open_histories(settings) as histories:
         return preview_on(histories, events, now)
+
+
+def preview_texts(settings: KafkaSettings, events: Sequence[str], now: int) -> CreditPreview:
+    """Previews events that are given as JSON. Raises Undecodable, and like `preview_credits`."""
+    return preview_credits(settings, [decode_event(event.encode()) for event in events], now)
+
+
+def encode_preview(settings: KafkaSettings, preview: Callable[[], object]) -> Iterator[bytes]:
+    """The task of a worker process: yields the result of `preview` as JSON, or raises a route's error."""
+    try:
+        wait_for_broker(settings.model_copy(update={"wait_s": 0.0}))
+        yield encode(preview())
+    except (Undecodable, OperatorError) as error:
+        raise (InvalidRequest if isinstance(error, Undecodable) else Unavailable)(str(error)) from None
 
 
 def preview_on(histories: PresentHistories, events: Sequence[Event], now: int) -> CreditPreview:

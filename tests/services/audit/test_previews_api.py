@@ -19,6 +19,9 @@ from garant.events.terms import terms_event
 from garant.time import HOUR, parse_instant
 from services.audit.previews.credit_preview import preview_credits
 from services.audit.what_if import api as what_if_api
+from services.status.api import build_api
+from services.status.page.subscribers.webhooks.addresses import AddressRules
+from services.status.settings import DATABASE
 from shared.imports.outages.run_import import preview_import
 from shared.imports.outages.spans import ObservedSpan
 from shared.kafka.blocking_reader import partition_offsets
@@ -28,7 +31,9 @@ from shared.previews.fetch_preview import fetch_preview
 from shared.settings import KafkaSettings
 from shared.terms.drafts.preview import request_body
 from shared.topics import SUBSCRIPTION_EVENTS, UPTIME_CHANGES
-from tests.cli.kit.commands import serve_api
+from shared.web.limits import MAX_BODY_BYTES
+from tests.cli.kit.commands import TOKEN, serve_api
+from tests.kit.databases import migrated_database
 from tests.kit.plans import with_plans
 from tests.kit.waiting import eventually
 from tests.services.audit.kit.previews import add_previews
@@ -36,6 +41,7 @@ from tests.services.billing.kit.short_outage import publish_short_outage
 from tests.services.console.kit.console import CLOSED_PORT
 from tests.services.sla.kit.service import SlaProcess
 from tests.services.sla.kit.story import changed
+from tests.services.status.kit.terms import new_projection
 
 NOW = parse_instant("2026-01-15T12:00:00Z")
 GOLD = changed("2025-11-01", plan="gold")
@@ -129,3 +135,17 @@ def test_polls_that_alternate_between_instances_end_with_a_new_result_or_its_pro
     compare(second)  # lets the other instance finish
     outcome = []
     assert compare(first, second).problem == "The journal is gone."
+
+
+def test_a_preview_may_be_larger_than_other_requests(status, topics, tmp_path):
+    spans = [
+        ObservedSpan("T-9", NOW - HOUR * hour, NOW - HOUR * (hour - 1), "up") for hour in range(1, 30_000)
+    ]
+    assert len(msgspec.json.encode(spans, enc_hook=int)) > MAX_BODY_BYTES
+    with migrated_database("sqlite", tmp_path, DATABASE) as engine:
+        api = build_api(
+            engine, TOKEN, lambda: NOW, lambda: new_projection().config, AddressRules(), list, list, []
+        )
+        with serve_api(add_previews(api, topics), "status"):
+            [whole] = preview_import(STATUS, BILLING, spans, NOW).plan.corrections
+    assert (whole.starts_at, whole.ends_at) == (spans[-1].starts_at, NOW)
