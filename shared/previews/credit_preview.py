@@ -35,8 +35,8 @@ class CreditChange(Struct, frozen=True):
     - `needs_claim`: the customer has to ask for the credit, by the local date `claim_until` if that is set.
     - `is_expired`: that date has passed without a claim.
     - `forfeits`: what is left of the credit is written off when the subscription ends.
-    - `payable`: the amount that becomes payable because these conditions change. It is negative if an amount
-      that was payable needs a claim again.
+    - `payable`: the amount that becomes payable because these restrictions change. It is negative if an
+      amount that was payable needs a claim again.
     """
 
     account: str

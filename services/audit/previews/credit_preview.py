@@ -121,7 +121,7 @@ def preview_partition(
     changes = [change for each in by_credit.values() if (change := _granted_change(history, each))]
     last_days = {each.credit: renewals[each.journal] for each in revisions if each.journal in renewals}
     changes = [_renew(change, last_days.get(change.credit)) for change in changes]
-    # A revision of 0 changes the conditions, which can make the credit payable.
+    # A revision of 0 changes the restrictions, which can make the credit payable.
     raised = (each[-1] for each in by_credit.values() if sum(one.amount for one in each) >= 0)
     imported = {each.credit for each in find_imported(history, raised) if isinstance(each, CreditGranted)}
     changes = [replace(one, is_imported=True) if one.credit in imported else one for one in changes]
@@ -172,7 +172,8 @@ def _emailed_warnings(history: History, emitted: Iterable[EmittedEvent], now: in
 
 def _granted_change(history: History, revisions: Sequence[CreditGranted]) -> CreditChange | None:
     """Combines the revisions of one credit into one change. Returns None if they have no net effect and never
-    raised the total. A revision of 0 counts as an effect: it changes a condition such as a claim deadline."""
+    raised the total. A revision of 0 counts as an effect: it changes a restriction such as a claim
+    deadline."""
     last = revisions[-1]
     before, highest = revisions[0].total - revisions[0].amount, max(each.total for each in revisions)
     kind: ChangeKind = "new" if not before else "changed" if last.total else "withdrawn"
