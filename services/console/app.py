@@ -22,6 +22,7 @@ from starlette.middleware.gzip import GZipMiddleware
 
 from garant.client import RequestRefused, ServiceAway
 from garant.client.tokens import TokenMissing
+from services.audit.explanations.credit_explanations import CreditExplanations
 from services.audit.explanations.quick_explanation import MODULES
 from services.audit.replay.worker_processes import prepare_processes
 from services.console.access.browser_security import BrowserSecurity
@@ -37,7 +38,6 @@ from services.console.staff.screen import find_screens
 from services.console.staff.sign_in import sign_in_routes
 from shared.clock import Clock, wall_clock
 from shared.pages.assets import Assets
-from shared.pages.credits.credit_explanations import CreditExplanations
 from shared.pages.credits.evidence_files import EvidenceFiles
 from shared.pages.errors import ForeignForm, SignInNeeded
 from shared.pages.forms import describe_refusal

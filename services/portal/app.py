@@ -18,6 +18,7 @@ from starlette.middleware.gzip import GZipMiddleware
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from garant.client.status.evidence import GET_OWN_EVIDENCE
+from services.audit.explanations.credit_explanations import CreditExplanations
 from services.audit.explanations.quick_explanation import MODULES
 from services.audit.replay.worker_processes import prepare_processes
 from services.portal import credit_links, pages, sign_in
@@ -27,7 +28,6 @@ from services.portal.settings import PortalSettings
 from shared.clock import Clock, wall_clock
 from shared.pages.assets import Assets
 from shared.pages.browser_security import add_security_headers, is_same_origin
-from shared.pages.credits.credit_explanations import CreditExplanations
 from shared.pages.credits.evidence_files import EvidenceFiles
 from shared.pages.preparing import show_preparation
 from shared.runtime.demonstration import read_step

@@ -20,7 +20,6 @@ from garant.events import Credit
 from garant.events.codec import encode
 from garant.terms import Terms
 from garant.time import HOUR, Instant, parse_instant
-from services.audit.explanations.calculation import CalculationStep, calculation_steps
 from services.audit.explanations.fee_and_cap import CapDetails, FeeLine, derive_cap, derive_fee
 from services.audit.explanations.late_ticket import TicketLateness, find_lateness
 from services.audit.explanations.promise import Promise, describe_promise, describe_terms
@@ -50,6 +49,7 @@ from services.sla.projections.measures.timeline import Timeline, TimelineState, 
 from services.sla.projections.promises.outages import Outage, find_outages, terms_of_outage
 from services.sla.projections.promises.worst_target import target_views
 from shared.calendar import day_start, local_date
+from shared.figures.credit_calculation import CalculationStep, calculation_steps
 from shared.terms.credit_periods import period_dates
 from shared.terms.rules import excluded_is_up, excludes_maintenance, measured_time
 from shared.terms.versions import TermsVersion

@@ -10,7 +10,6 @@ from msgspec.structs import replace
 from garant.errors import OperatorError
 from garant.money import format_amount
 from garant.time import parse_instant
-from services.audit.explanations.calculation import describe_limit
 from services.audit.explanations.fee_and_cap import derive_cap
 from services.audit.explanations.recalculation import recalculate
 from services.audit.figures.excluded_downtime import find_excluded
@@ -18,6 +17,7 @@ from services.audit.figures.format_values import describe_excluded
 from services.audit.replay.present_history import open_histories
 from services.sla.projections.measures.availability import SubscriptionView
 from shared.calendar import day_start
+from shared.figures.credit_calculation import describe_limit
 from shared.settings import KafkaSettings
 from shared.terms.credit_periods import period_dates
 

@@ -24,17 +24,17 @@ from garant.events.billing import GoodwillRevision
 from garant.events.codec import decode_ledger_record
 from garant.money import format_amount
 from garant.terms import BUILT_IN, BUILT_IN_OUTAGE, BUILT_IN_UPTIME
-from services.audit.explanations.calculation import calculation_steps, earned_amount, word_rate
+from services.audit.explanations.credit_explanations import CreditExplanations
 from services.audit.explanations.explanation import OVER_LIMIT, Explanation
 from services.audit.explanations.fee_and_cap import FeeLine
 from services.audit.explanations.promise import word_promise
 from services.audit.figures.format_values import format_fraction
 from shared.calendar import local_date
+from shared.figures.credit_calculation import calculation_steps, earned_amount, word_rate
 from shared.figures.late_wording import late_locale
 from shared.locales.locale import Locale, read_translations
 from shared.locations.monitors import REPORTED_BY
 from shared.pages.context import PageContext
-from shared.pages.credits.credit_explanations import CreditExplanations
 from shared.pages.credits.timeline import draw_timeline
 from shared.terms.credit_periods import period_length
 from shared.terms.wording.locale import terms_locale

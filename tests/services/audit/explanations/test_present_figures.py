@@ -10,9 +10,9 @@ import pytest
 from garant.choices import LANGUAGES
 from garant.events import ClockAdvanced, DowntimeCorrected
 from garant.time import HOUR, Instant, parse_instant
+from services.audit.explanations import credit_explanations
 from services.audit.explanations.quick_explanation import explain_from_snapshot
 from services.sla.checkpoints.writer import update_checkpoints
-from shared.pages.credits import credit_explanations
 from tests.services.audit.kit.example_journal import OUTAGE, UPTIME, credits, journal, october_with_outages
 from tests.services.audit.kit.explanations import page_of
 from tests.services.sla.kit.checkpoints import garant, record, short_intervals

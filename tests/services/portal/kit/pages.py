@@ -58,4 +58,6 @@ def browsing(browser, services):
 @pytest.fixture
 def unexplained(monkeypatch):
     """The explanations of this test never come."""
-    monkeypatch.setattr("shared.pages.credits.credit_explanations.explain_progressively", lambda *_: ())
+    monkeypatch.setattr(
+        "services.audit.explanations.credit_explanations.explain_progressively", lambda *_: ()
+    )
