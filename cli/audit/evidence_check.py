@@ -13,6 +13,7 @@ from msgspec import Raw
 from cli.audit.late_facts import HEADING, describe_late_facts
 from cli.audit.replay import late_facts_of_file
 from cli.terminal.output import one_line, print_json
+from garant.client.status.explanations import ExcludedDowntime
 from garant.client.status.late_facts import LateFact
 from garant.errors import OperatorError
 from garant.events.codec import encode
@@ -20,7 +21,7 @@ from garant.money import Amount, format_amount
 from services.audit.evidence.comparison import compare_files, describe_figure, find_revised
 from services.audit.evidence.other_versions import explain_by_versions
 from services.audit.evidence.signed_files import SignedFile, read_signed_file
-from services.audit.figures.excluded_downtime import ExcludedDowntime, find_excluded
+from services.audit.figures.excluded_downtime import find_excluded
 from services.audit.figures.format_values import describe_excluded, format_local_time
 from services.sla.projections.measures.availability import SubscriptionView
 from shared.calendar import tzdata_version

@@ -5,7 +5,6 @@ from __future__ import annotations
 
 import sys
 from functools import partial
-from typing import Any
 
 import click
 from msgspec import structs
@@ -20,8 +19,7 @@ from garant.client.billing.credits import GET_CREDIT, CreditRecordResponse
 from garant.errors import OperatorError
 from garant.events.codec import encode
 from services.audit.explanations.credit_proof import prove_credit
-from services.audit.explanations.explanation import Explanation
-from services.audit.explanations.probe_evidence import ConfirmedChange, ReadArchive, find_evidence
+from services.audit.explanations.probe_evidence import ReadArchive, find_evidence
 from shared.terms.credit_periods import split_credit_id
 
 _WIDTH = 100
@@ -55,7 +53,7 @@ def explain(credit: str, archive: str | None, as_json: bool, full_replay: bool =
     explanation = prove_credit(settings, credit, full_replay, report_waiting)
     evidence = find_evidence(settings, explanation.changes, None if archive is None else _reader_of(archive))
     if as_json:
-        sys.stdout.buffer.write(encode(_document(explanation, evidence)) + b"\n")
+        sys.stdout.buffer.write(encode(structs.asdict(explanation) | {"evidence": evidence}) + b"\n")
     else:
         console = Console(highlight=False)
         console.width = min(console.width, _WIDTH) if console.is_terminal else _WIDTH
@@ -91,8 +89,3 @@ def _reader_of(archive: str) -> ReadArchive:
     from cli.archive.read_archive import read_since  # only the archive needs pyarrow
 
     return partial(read_since, archive)
-
-
-def _document(explanation: Explanation, evidence: list[ConfirmedChange]) -> dict[str, Any]:
-    figures = None if explanation.figures is None else structs.asdict(explanation.figures)
-    return {**structs.asdict(explanation), "figures": figures, "evidence": evidence}

@@ -14,15 +14,18 @@ from rich.table import Table
 from rich.text import Text
 
 from cli.audit.late_facts import HEADING, describe_late_facts
+from garant.client.status.explanations import (
+    ConfirmedChange,
+    Explanation,
+    FeeLine,
+    TargetPeriod,
+    TicketLateness,
+)
 from garant.money import format_amount
 from garant.time import format_instant, parse_instant
-from services.audit.explanations.explanation import Explanation, TargetPeriod
-from services.audit.explanations.fee_and_cap import FeeLine
-from services.audit.explanations.late_ticket import TicketLateness
-from services.audit.explanations.probe_evidence import ConfirmedChange
-from services.audit.figures.format_values import describe_excluded, format_fraction, format_local_time
+from services.audit.figures.format_values import describe_excluded, format_local_time
 from services.sla.projections.measures.subscriptions import MonthFigures
-from shared.figures.credit_calculation import describe_limit, earned_amount
+from shared.figures.credit_calculation import describe_limit, earned_amount, format_fraction
 from shared.locales.durations import format_duration
 from shared.locations.monitors import MONITOR_CHECK, REPORTED_BY
 from shared.terms.credit_periods import period_length

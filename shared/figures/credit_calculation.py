@@ -4,15 +4,14 @@ at the end."""
 from __future__ import annotations
 
 from collections.abc import Callable
+from decimal import Decimal
 from fractions import Fraction
 from typing import Any
 
-from msgspec import Struct
-
+from garant.client.status.explanations import CalculationStep
 from garant.errors import OperatorError
 from garant.events import Credit
 from garant.money import format_amount, round_half_up
-from services.audit.figures.format_values import format_fraction
 from shared.locales.durations import format_duration
 from shared.terms.credit_periods import period_length
 
@@ -26,14 +25,6 @@ _CAP_SCOPES = {
 
 class UnknownRule(OperatorError):
     """A credit was calculated by a rule that this version does not know."""
-
-
-class CalculationStep(Struct, frozen=True):
-    """One line of a credit's calculation. `exact` is its amount as a fraction, like "240/73" for CHF 3.29."""
-
-    what: str
-    how: str
-    exact: str
 
 
 def calculation_steps(credit: Credit) -> tuple[CalculationStep, ...]:
@@ -172,3 +163,9 @@ def _describe_rate(credit: Credit, day: dict[str, Any]) -> str:
 def _rate(day: dict[str, Any]) -> Fraction:
     usage = Fraction(day.get("usage", 0)) / int(day.get("usage_days", 1))
     return Fraction(day["price"]) / int(day["term_days"]) + usage
+
+
+def format_fraction(exact: Fraction) -> str:
+    """Returns a fraction rounded to four decimals, like "3.2877", or to two if that is exact: "50.00"."""
+    step = Decimal("0.0001" if 100 % exact.denominator else "0.01")
+    return str((Decimal(exact.numerator) / Decimal(exact.denominator)).quantize(step))

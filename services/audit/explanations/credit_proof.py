@@ -7,10 +7,11 @@ from contextlib import suppress
 
 from msgspec.structs import replace
 
+from garant.client.status.explanations import Explanation
 from garant.events import CreditGranted
 from garant.events.restatements import encode_without_digest
 from garant.money import format_amount
-from services.audit.explanations.explanation import CreditNotInJournal, Explanation
+from services.audit.explanations.explanation import CreditNotInJournal
 from services.audit.explanations.present_explanation import explain_present
 from services.audit.explanations.ungranted_credit import find_ungranted
 from services.sla.checkpoints import store

@@ -8,27 +8,34 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from datetime import date
-from typing import Any, Literal
 
-from msgspec import Struct
-from msgspec.structs import replace
+from msgspec.structs import astuple, replace
 
 from garant import events
+from garant.client.status.explanations import (
+    OVER_LIMIT,
+    Explanation,
+    JournalledEvent,
+    MaintenanceLine,
+    PeriodFigures,
+    StatedTime,
+    TargetPeriod,
+)
 from garant.client.status.late_facts import LateFact
 from garant.errors import OperatorError
 from garant.events import Credit
 from garant.events.codec import encode
 from garant.terms import Terms
 from garant.time import HOUR, Instant, parse_instant
-from services.audit.explanations.fee_and_cap import CapDetails, FeeLine, derive_cap, derive_fee
-from services.audit.explanations.late_ticket import TicketLateness, find_lateness
-from services.audit.explanations.promise import Promise, describe_promise, describe_terms
+from services.audit.explanations.fee_and_cap import derive_cap, derive_fee
+from services.audit.explanations.late_ticket import find_lateness
+from services.audit.explanations.promise import describe_promise, describe_terms
 from services.audit.explanations.recalculation import judge_period, recalculate
-from services.audit.explanations.request_sums import RequestSum, sum_requests
-from services.audit.explanations.revision_causes import RevisionLine, list_revisions
-from services.audit.figures.excluded_downtime import ExcludedDowntime, find_excluded
+from services.audit.explanations.request_sums import sum_requests
+from services.audit.explanations.revision_causes import list_revisions
+from services.audit.figures.excluded_downtime import find_excluded
 from services.audit.figures.period_figures import period_figures
-from services.sla.checkpoints.credit_revisions import CreditRevision, JournalledEvent, ReplayedCredit
+from services.sla.checkpoints.credit_revisions import CreditRevision, ReplayedCredit
 from services.sla.late_facts.finder import find_late_facts
 from services.sla.projections.measures.availability import (
     DOWN_STATES,
@@ -44,122 +51,21 @@ from services.sla.projections.measures.credit_amounts import total_ms
 from services.sla.projections.measures.maintenance import maintenance_rule
 from services.sla.projections.measures.periods import idle_time, month_name
 from services.sla.projections.measures.standing_windows import standing_time
-from services.sla.projections.measures.subscriptions import MonthFigures
 from services.sla.projections.measures.timeline import Timeline, TimelineState, spans_between
 from services.sla.projections.promises.outages import Outage, find_outages, terms_of_outage
 from services.sla.projections.promises.worst_target import target_views
 from shared.calendar import day_start, local_date
-from shared.figures.credit_calculation import CalculationStep, calculation_steps
+from shared.figures.credit_calculation import calculation_steps
 from shared.terms.credit_periods import period_dates
 from shared.terms.rules import excluded_is_up, excludes_maintenance, measured_time
 from shared.terms.versions import TermsVersion
 
 CONTEXT = HOUR
 """How much time before and after an outage is shown (ms)."""
-OVER_LIMIT = "up to the limit: the downtime beyond it counts"
 
 
 class CreditNotInJournal(OperatorError):
     """A credit was published on Kafka, but replaying the journal does not grant it."""
-
-
-class TargetPeriod(Struct, frozen=True):
-    """A target's state from one instant to another. `because` has the probe results that led to it."""
-
-    target: str
-    starts_at: Instant
-    ends_at: Instant
-    state: str
-    because: tuple[events.Evidence, ...]
-
-
-class StatedTime(Struct, frozen=True):
-    """An interval in which a target's state did not come from probes. `source` says whether a person
-    corrected the state, or the state was imported from a former monitor."""
-
-    target: str
-    starts_at: Instant
-    ends_at: Instant
-    source: Literal["corrected", "imported"]
-
-
-class MaintenanceLine(Struct, frozen=True):
-    """An announced maintenance; `excluded` says whether its time is excluded by the terms, and why."""
-
-    target: str
-    maintenance: str
-    starts_at: Instant
-    ends_at: Instant
-    excluded: str
-
-
-class Explanation(Struct, frozen=True):
-    """Everything that explains one credit: the promise, what happened, the calculation and the proof."""
-
-    credit: Credit
-    """The credit's last revision, with its calculation redone from the present history."""
-    zone: str
-    promise: Promise
-    starts_at: Instant
-    ends_at: Instant
-    """When the outage or the period ends (sooner if the subscription ends first), or a ticket's deadline."""
-    down_ms: int
-    is_ongoing: bool
-    """Whether the outage had not ended yet when the credit was granted."""
-    counted_ms: int
-    """The part of `down_ms` that this credit is for."""
-    figures: MonthFigures | None
-    """The uptime figures of the credit's period. None for an outage or a ticket."""
-    target_periods: tuple[TargetPeriod, ...]
-    corrections: tuple[events.DowntimeCorrected, ...]
-    maintenance: tuple[MaintenanceLine, ...]
-    terms: Terms
-    """The terms under which the credit was calculated."""
-    terms_used: dict[str, str]
-    steps: tuple[CalculationStep, ...]
-    revisions: tuple[RevisionLine, ...]
-    replay_agrees: bool | None
-    """Whether replaying the journal gave exactly the bytes on the topic; None if it was not replayed."""
-    replayed_entries: int
-    changes: tuple[JournalledEvent, ...]
-    """The changes of state at which downtime began or ended, with the probe results that caused them."""
-    checkpoints: tuple[int, ...] = ()
-    """The journal offsets of the checkpoints that the replay started from. Their state is not verified."""
-    replay_notes: tuple[str, ...] = ()
-    """Sentences for people on why no checkpoint was used, and on whether the checkpoints were correct."""
-    measured_ms: int = 0
-    """The time against which the period's uptime percentage is calculated."""
-    forgiven_ms: int = 0
-    """Downtime left out of `down_ms`, because the terms ignore short outages or round outages down."""
-    stated_times: tuple[StatedTime, ...] = ()
-    """The times in which a correction, not the probes, decides a target's state."""
-    late_facts: tuple[LateFact, ...] = ()
-    """The late events (such as a backdated correction) that changed the credit or its downtime. Events after
-    the credit's last revision are left out."""
-    fee: tuple[FeeLine, ...] = ()
-    cap: CapDetails | None = None
-    ticket: TicketLateness | None = None
-    requests: tuple[RequestSum, ...] = ()
-    idle_ms: int = 0
-    """The part of the period in which the subscription was not in service, if the terms count it as up."""
-    standing_ms: int = 0
-    """The time in the recurring maintenance windows of the terms."""
-    over_limit_ms: int = 0
-    """The downtime during maintenance that counts because the terms' maintenance limit was used up."""
-    as_granted: dict[str, Any] = {}
-    """The calculation's values as of the last revision, for the fields that have changed since. A change that
-    leaves the amount the same causes no new revision."""
-    newer_python: str = ""
-    """Usually empty. Releases up to 0.3.0 could calculate differently on a Python newer than 3.11. If that
-    affected this credit, this note says what differs and what to do."""
-    exclusions: tuple[ExcludedDowntime, ...] = ()
-    exclusion_ms: int = 0
-    """The time from `starts_at` to `ends_at` that does not count because of the `exclusions`."""
-    target: str | None = None
-    """The worst target, if targets are judged separately. The figures, outages and evidence then cover only
-    this target."""
-    claim_from: date | None = None
-    """The date on which the last outage ended, if the deadline to claim the credit runs from that date."""
 
 
 def explain_credit(revisions: Sequence[CreditRevision], replay: ReplayedCredit) -> Explanation:
@@ -195,7 +101,7 @@ def explain_credit(revisions: Sequence[CreditRevision], replay: ReplayedCredit) 
         start = max(day_start(dates[0], view.zone), view.window_start)
         end = min(day_start(dates[1], view.zone), view.window_end)
         is_ongoing, version = False, view.terms_of(dates[0])
-        figures = period_figures(view, credit.period)
+        figures = PeriodFigures(*astuple(period_figures(view, credit.period)))
         down_ms, shown_from, shown_until = figures.down_ms, start, end
         if (uptime := version.terms.uptime) is not None:
             measured_ms = measured_time(figures, excluded_is_up(uptime))

@@ -7,10 +7,8 @@ from collections.abc import Iterator
 from datetime import date, timedelta
 from typing import Any
 
-from msgspec import Struct
-
+from garant.client.status.explanations import CapDetails, EarlierCredit, FeeLine
 from garant.events import Credit
-from garant.money import Amount
 from services.audit.explanations.recalculation import key_of
 from services.audit.figures.period_figures import month_of_period
 from services.sla.projections.measures.availability import SubscriptionView
@@ -21,38 +19,6 @@ from shared.calendar import day_start, next_month, term_of
 from shared.terms.credit_periods import is_credit_promised, period_dates
 
 _DAY = timedelta(days=1)
-
-
-class FeeLine(Struct, frozen=True):
-    """The fee for the dates from `first` to `last`: `exact` = `price` / `months` x `days` / `of_days`."""
-
-    first: date
-    last: date
-    price: Amount
-    months: int
-    days: int
-    of_days: int
-    billed_from: date | None
-    """If `of_days` is the length of a billing period, that period's first day. None for a calendar month."""
-    exact: str
-    is_usage: bool = False
-    """Whether `price` is a month's usage fee. If so, `of_days` counts that month's days in service."""
-
-
-class EarlierCredit(Struct, frozen=True):
-    """A credit that uses a part of the cap."""
-
-    credit: str
-    cause: str
-    period: str
-    total: Amount
-
-
-class CapDetails(Struct, frozen=True):
-    """The details behind `cap` in a calculation. A cap in hours has no `fee`."""
-
-    fee: tuple[FeeLine, ...]
-    used_by: tuple[EarlierCredit, ...]
 
 
 def derive_fee(view: SubscriptionView, credit: Credit) -> tuple[FeeLine, ...]:

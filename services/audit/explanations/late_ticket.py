@@ -2,32 +2,13 @@
 
 from __future__ import annotations
 
-from msgspec import Struct
-
+from garant.client.status.explanations import TicketLateness
 from garant.events import Credit
 from garant.time import Instant
 from services.sla.projections.engine.history import History
 from services.sla.projections.measures.timeline import NEVER
 from services.sla.projections.promises.deadlines import TicketEnding
 from shared.terms.versions import TermsVersion
-
-
-class TicketLateness(Struct, frozen=True):
-    """A ticket's first-response deadline, and by how much the response was late."""
-
-    ticket: str
-    received_at: Instant
-    due_at: Instant
-    around_the_clock: bool
-    """Whether all hours count towards the delay, rather than only support hours."""
-    endings: dict[str, Instant]
-    """When the ticket was "answered", "closed" and "withdrawn". Only those that happened are present."""
-    is_missed: bool
-    late_by_ms: int
-    late_until: str | None
-    """The end of the delay that earns the credit. None if the ticket no longer earns a credit."""
-    repeated: list[str]
-    """The missed tickets that together earn the credit, if the terms pay only after repeated misses."""
 
 
 def find_lateness(history: History, credit: Credit) -> tuple[TicketLateness, TermsVersion]:

@@ -6,11 +6,10 @@ from collections import defaultdict
 from collections.abc import Iterator
 from itertools import groupby, pairwise
 
-from msgspec import Struct
-
+from garant.client.status.explanations import Explanation, LocationResults, LocationSpan
 from garant.events import ProbeResult
 from garant.time import DAY, MINUTE, Instant
-from services.audit.explanations.explanation import CONTEXT, Explanation
+from services.audit.explanations.explanation import CONTEXT
 from services.audit.explanations.probe_evidence import probe_origin, results_in
 from services.sla.projections.states.uptime_projection import MAX_CLOCK_AHEAD
 from shared.kafka.blocking_reader import OffsetLookup, offsets_since, read_partition
@@ -21,22 +20,6 @@ _STEPS = 400
 """The most steps into which a chart's time is divided."""
 _LONGEST = 14 * DAY
 """The longest stretch of an outage for which probe results are read (ms)."""
-
-
-class LocationSpan(Struct, frozen=True):
-    """A span in which most results of a location had this `outcome`: up, down or unknown."""
-
-    starts_at: Instant
-    ends_at: Instant
-    outcome: str
-
-
-class LocationResults(Struct, frozen=True):
-    """One location's results for a target, as spans. Nothing is known about the time between the spans."""
-
-    target: str
-    location: str
-    spans: tuple[LocationSpan, ...]
 
 
 def find_location_results(

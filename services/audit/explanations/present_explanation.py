@@ -7,7 +7,8 @@ from collections.abc import Sequence
 
 from msgspec.structs import replace
 
-from services.audit.explanations.explanation import Explanation, explain_credit
+from garant.client.status.explanations import Explanation
+from services.audit.explanations.explanation import explain_credit
 from services.audit.explanations.recalculation import recalculate
 from services.sla.checkpoints.credit_revisions import CreditRevision, ReplayedCredit, target_event
 from services.sla.checkpoints.replay import load_latest_state

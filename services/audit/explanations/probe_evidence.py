@@ -7,13 +7,11 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import nullcontext
 from typing import Any, Protocol
 
-from msgspec import Struct
-
+from garant.client.status.explanations import ConfirmedChange, JournalledEvent, Vote
 from garant.events import ProbeResult, ProbeResults, TargetStateChanged
 from garant.events.codec import Undecodable, decode_probe_event
 from garant.events.origin import Origin, parse_origin
 from garant.time import DAY, Instant
-from services.sla.checkpoints.credit_revisions import JournalledEvent
 from services.sla.projections.states.silence import FIRST_ENDING_STEP
 from services.sla.projections.states.uptime_projection import MAX_CLOCK_AHEAD
 from services.sla.runtime.fetching.range_reader import RangeReader, open_range_reader
@@ -24,28 +22,6 @@ from shared.topics import PROBE_RESULTS, Topic
 MAX_CHANGES = 12
 """The most state changes for which probe results are read. A month may have hundreds."""
 MAX_FAILURES = 6
-
-
-class Vote(Struct, frozen=True):
-    """How many `results` of a check from one location had this `outcome`."""
-
-    check: str
-    location: str
-    outcome: str
-    results: int
-
-
-class ConfirmedChange(Struct, frozen=True):
-    """The probe results that confirmed a target's new state, from the first slot to the last: the number of
-    votes, the first few failures, and a `note` if there are no results."""
-
-    target: str
-    state: str
-    first_slot: Instant
-    last_slot: Instant
-    votes: tuple[Vote, ...]
-    failures: tuple[ProbeResult, ...]
-    note: str | None
 
 
 class ArchivedRecords(Protocol):

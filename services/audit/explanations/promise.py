@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from msgspec import Struct
 
-from garant.choices import Language
+from garant.client.status.explanations import Promise
 from garant.terms import (
     BUILT_IN,
     Blocks,
@@ -20,17 +20,7 @@ from garant.terms import (
 )
 from shared.terms.fields.lookup import used_options
 from shared.terms.versions import TermsVersion
-from shared.terms.wording import describe
-from shared.terms.wording.sections import Block, Paragraph
-
-
-class Promise(Struct, frozen=True):
-    """The promise behind a credit: `page` quotes the SLA page, and `plain` adds in English how it is paid.
-    The built-in terms were published in French, so for them `plain` also explains the promise itself."""
-
-    page: str
-    plain: str
-
+from shared.terms.wording.describe import word_promise
 
 PAGE = {
     "outage": "Pour chaque coupure excédant les 24 heures, nous créditerons votre compte en fonction du "
@@ -53,26 +43,6 @@ def describe_promise(cause: str, terms: Terms) -> Promise:
         return Promise(PAGE[cause], _PAGE_IN_ENGLISH[cause])
     promise, payment = word_promise(cause, terms, "en")
     return Promise(promise or _NO_PROMISE, payment)
-
-
-def word_promise(cause: str, terms: Terms, language: Language) -> tuple[str, str]:
-    """Returns two texts from the SLA page: what earns a credit, and how the customer receives the credit.
-    `cause` is the kind of credit, such as "uptime". Both are empty if the terms promise no such credit."""
-    sections = {str(section.key): section for section in describe.describe_terms(terms, language)}
-    if (section := sections.get(f"{cause}_credit")) is None:
-        return "", ""
-    payment = sections["credits"].blocks if "credits" in sections else ()
-    restrictions = ("claim", "at_end") if terms.credits.at_end == "forfeited" else ("claim",)
-    promise = (one for one in section.blocks if one is section.blocks[0] or one.key == "rest_of_year")
-    return " ".join(map(_as_sentences, promise)), " ".join(
-        _as_sentences(one) for one in payment if one.key in restrictions
-    )
-
-
-def _as_sentences(block: Block) -> str:
-    if isinstance(block, Paragraph):
-        return block.text
-    return " ".join([block.caption, *(f"{label} – {value}." for label, value in block.labelled_rows())])
 
 
 def describe_terms(cause: str, version: TermsVersion, bridge_hours: int | None = None) -> dict[str, str]:

@@ -13,14 +13,15 @@ import structlog
 from msgspec import Struct
 from msgspec.structs import replace
 
+from garant.client.status.explanations import ConfirmedChange, Explanation, LocationResults
 from garant.client.status.late_facts import LateFact
 from garant.events import Credit
 from garant.time import DAY, parse_instant
 from services.audit.explanations.credit_proof import explain_divergence, explain_from_checkpoints
-from services.audit.explanations.explanation import Explanation, explain_credit
-from services.audit.explanations.location_results import LocationResults, find_location_results
+from services.audit.explanations.explanation import explain_credit
+from services.audit.explanations.location_results import find_location_results
 from services.audit.explanations.present_explanation import explain_present
-from services.audit.explanations.probe_evidence import ConfirmedChange, find_evidence
+from services.audit.explanations.probe_evidence import find_evidence
 from services.audit.replay.worker_processes import run_tasks
 from services.sla.checkpoints.credit_revisions import (
     CreditRevision,

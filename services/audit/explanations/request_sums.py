@@ -5,23 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from fractions import Fraction
 
-from msgspec import Struct
-
+from garant.client.status.explanations import RequestSum
 from services.sla.projections.measures.availability import SubscriptionView, target_periods
 from services.sla.projections.measures.failed_requests import counts_between
 from services.sla.projections.measures.timeline import Count
-
-
-class RequestSum(Struct, frozen=True):
-    """A target's total and failed requests. `counted_ms` is how long request counts determined its uptime. If
-    only part of an interval was used, that interval's requests are added pro rata."""
-
-    target: str
-    counted_ms: int
-    total: int
-    failed: int
-    failing_ms: int
-    """The sum of each interval's length times its failure rate, before any maintenance is excluded."""
 
 
 def sum_requests(view: SubscriptionView, start: int, end: int) -> Iterator[RequestSum]:

@@ -4,12 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from msgspec import Struct
-
 from garant import events
+from garant.client.status.explanations import RevisionLine
 from garant.events import Credit
-from garant.money import Amount, format_amount
-from garant.time import DAY, Instant, format_instant
+from garant.money import format_amount
+from garant.time import DAY, format_instant
 from services.sla.checkpoints.credit_revisions import CreditRevision, ReplayedCredit
 from services.sla.projections.engine.held_corrections import HeldEvent
 from services.sla.projections.measures.availability import SubscriptionView
@@ -20,16 +19,6 @@ from services.sla.projections.promises.uptime import closes_at
 
 _MOST_OUTAGES = 3
 """The maximum number of imported outages that the description of a cause lists."""
-
-
-class RevisionLine(Struct, frozen=True):
-    revision: int
-    recorded_at: Instant | None
-    cause: str
-    amount: Amount
-    total: Amount
-    reason: str | None = None
-    """The translation key for the cause, such as "cap_taken", "ticket", "exclusion" or "usage"."""
 
 
 def list_revisions(

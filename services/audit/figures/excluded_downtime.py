@@ -7,10 +7,10 @@ from copy import deepcopy
 from datetime import date
 from itertools import groupby
 
-from msgspec import Struct
 from msgspec.structs import replace
 
 from garant.client.status.account_month import ExclusionCost
+from garant.client.status.explanations import ExcludedDowntime
 from garant.time import Instant
 from services.audit.figures.consequences import period_key, recent_months
 from services.audit.figures.present_timelines import forecast_timeline
@@ -28,24 +28,6 @@ from services.sla.projections.promises.outages import Outage, find_outages
 from services.sla.projections.promises.worst_target import with_only
 
 _MEASURED_DOWN = (*availability.DOWN_STATES, *availability.EXCUSED_STATES, Availability.EXCLUDED_DOWN)
-
-
-class ExcludedDowntime(Struct, frozen=True):
-    """The effect of one exclusion. The `down_*` fields describe the whole outages that the exclusion touches.
-    `starts_at`, `ends_at` and `excluded_ms` describe the part that it excludes."""
-
-    subscription: str
-    target: str
-    down_from: Instant
-    down_until: Instant
-    down_ms: int
-    starts_at: Instant
-    ends_at: Instant
-    excluded_ms: int
-    exclusion: str
-    cause: str
-    author: str
-    at: Instant
 
 
 def find_measured_outages(spans: list[Span], window_is_over: bool) -> list[tuple[Outage, int]]:

@@ -7,6 +7,7 @@ from difflib import get_close_matches
 
 from msgspec import Struct
 
+from garant.client.status.explanations import JournalledEvent
 from garant.errors import OperatorError
 from garant.events import (
     Credit,
@@ -49,16 +50,6 @@ class CreditRevision(Struct, frozen=True):
 
     credit: Credit
     data: bytes
-
-
-class JournalledEvent(Struct, frozen=True):
-    """An event in the journal. `origin` is the probe result that caused it, as "topic/partition/offset/step",
-    or None where a person or another program published it."""
-
-    offset: int
-    recorded_at: Instant
-    origin: str | None
-    event: Event
 
 
 class RevisionCause(Struct, frozen=True):

@@ -18,6 +18,7 @@ from itertools import groupby
 from msgspec.structs import replace
 
 from garant import events
+from garant.client.status.explanations import JournalledEvent
 from garant.events import DecodedEntry, JournalPosition
 from garant.events.codec import (
     Undecodable,
@@ -44,7 +45,6 @@ from services.sla.checkpoints.contents import (
 )
 from services.sla.checkpoints.credit_revisions import (
     CreditRevision,
-    JournalledEvent,
     ReplayedCredit,
     RevisionCause,
     decode_cause,

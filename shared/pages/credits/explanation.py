@@ -13,30 +13,25 @@ from urllib.parse import quote
 import msgspec
 from msgspec import Struct
 
-from garant.client.billing.credits import (
-    CreditRecordResponse,
-    LedgerEntryResponse,
-)
+from garant.client.billing.credits import CreditRecordResponse, LedgerEntryResponse
 from garant.client.billing.portal import OwnCreditRecord, OwnEntry
 from garant.client.status.account_month import AccountMonth
+from garant.client.status.explanations import OVER_LIMIT, Explanation, FeeLine
 from garant.events import Credit, TargetStateChanged
 from garant.events.billing import GoodwillRevision
 from garant.events.codec import decode_ledger_record
 from garant.money import format_amount
 from garant.terms import BUILT_IN, BUILT_IN_OUTAGE, BUILT_IN_UPTIME
 from services.audit.explanations.credit_explanations import CreditExplanations
-from services.audit.explanations.explanation import OVER_LIMIT, Explanation
-from services.audit.explanations.fee_and_cap import FeeLine
-from services.audit.explanations.promise import word_promise
-from services.audit.figures.format_values import format_fraction
 from shared.calendar import local_date
-from shared.figures.credit_calculation import calculation_steps, earned_amount, word_rate
+from shared.figures.credit_calculation import calculation_steps, earned_amount, format_fraction, word_rate
 from shared.figures.late_wording import late_locale
 from shared.locales.locale import Locale, read_translations
 from shared.locations.monitors import REPORTED_BY
 from shared.pages.context import PageContext
 from shared.pages.credits.timeline import draw_timeline
 from shared.terms.credit_periods import period_length
+from shared.terms.wording.describe import word_promise
 from shared.terms.wording.locale import terms_locale
 
 _WAIT_S = 5.0

@@ -11,9 +11,9 @@ from fractions import Fraction
 
 from msgspec import Struct
 
+from garant.client.status.explanations import Explanation
 from garant.money import format_amount, round_half_up
 from garant.time import DAY, HOUR, SECOND
-from services.audit.explanations.explanation import Explanation
 from services.audit.explanations.quick_explanation import ExplainedCredit
 from shared.calendar import day_start, local_date, zone
 from shared.pages.context import PageContext

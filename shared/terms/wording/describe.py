@@ -96,3 +96,23 @@ def shown_version(version: str, private_plans: Iterable[str]) -> str:
 def _letters(name: str) -> str:
     """Reduces a name to plain letters and digits, so that "Müller AG" and "muller-ag" are equal."""
     return re.sub(r"[\W_]+", "", fold_text(name)) or name
+
+
+def word_promise(cause: str, terms: Terms, language: Language) -> tuple[str, str]:
+    """Returns two texts from the SLA page: what earns a credit, and how the customer receives the credit.
+    `cause` is the kind of credit, such as "uptime". Both are empty if the terms promise no such credit."""
+    sections = {str(section.key): section for section in describe_terms(terms, language)}
+    if (section := sections.get(f"{cause}_credit")) is None:
+        return "", ""
+    payment = sections["credits"].blocks if "credits" in sections else ()
+    conditions = ("claim", "at_end") if terms.credits.at_end == "forfeited" else ("claim",)
+    promise = (one for one in section.blocks if one is section.blocks[0] or one.key == "rest_of_year")
+    return " ".join(map(_as_sentences, promise)), " ".join(
+        _as_sentences(one) for one in payment if one.key in conditions
+    )
+
+
+def _as_sentences(block: Block) -> str:
+    if isinstance(block, Paragraph):
+        return block.text
+    return " ".join([block.caption, *(f"{label} – {value}." for label, value in block.labelled_rows())])

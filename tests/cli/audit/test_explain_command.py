@@ -16,6 +16,7 @@ from cli.archive.read_archive import read_since
 from cli.archive.storage import Storage
 from cli.archive.write_archive import write_archive
 from cli.main import app
+from garant.client.status.explanations import ConfirmedChange, JournalledEvent, Vote
 from garant.events import (
     Check,
     CheckOutcome,
@@ -27,8 +28,7 @@ from garant.events import (
 )
 from garant.events.codec import encode
 from garant.time import MINUTE, Instant, parse_instant
-from services.audit.explanations.probe_evidence import MAX_FAILURES, ConfirmedChange, Vote, find_evidence
-from services.sla.checkpoints.credit_revisions import JournalledEvent
+from services.audit.explanations.probe_evidence import MAX_FAILURES, find_evidence
 from shared.kafka.blocking_reader import Record, read_topic
 from shared.kafka.publish import publish_events
 from shared.settings import KafkaSettings

@@ -16,13 +16,13 @@ from cli.archive.read_archive import read_since
 from cli.archive.storage import Storage
 from cli.archive.write_archive import write_archive
 from cli.main import app
+from garant.client.status.explanations import JournalledEvent, Vote
 from garant.events import ClockAdvanced, CreditSettled, Source, TargetStateChanged
 from garant.events.codec import decode_probe_event, encode, encode_entry
 from garant.money import Amount
-from services.audit.explanations.probe_evidence import Vote, find_evidence
+from services.audit.explanations.probe_evidence import find_evidence
 from services.billing.invoices.settlements import settle_credit
 from services.billing.tables import BILLING_DATABASE, CREDIT_OUTBOX
-from services.sla.checkpoints.credit_revisions import JournalledEvent
 from services.sla.projections.states.state_codec import STATE_VERSION, encode_states
 from services.sla.projections.states.uptime_projection import apply_probe_event
 from services.sla.runtime.state_store import StateStore

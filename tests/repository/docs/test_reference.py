@@ -13,8 +13,8 @@ from cli.audit.checks.advice import WHAT_TO_DO
 from cli.audit.replay import replay_lines
 from cli.platform.check_home import settings_variables
 from garant import events, terms
+from garant.client.status.explanations import Explanation
 from garant.events.codec import decode_configuration, decode_event, decode_location_event, encode
-from services.audit.explanations.explanation import Explanation
 from services.probe.checks.check_result import _TARGET_FAULTS
 from services.probe.checks.web.tls import _CERTIFICATE_REASONS
 from shared.kafka.topic_admin import topic_config

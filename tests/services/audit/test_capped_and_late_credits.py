@@ -13,10 +13,10 @@ from cli.main import app
 from cli.outages.credit_report import credits_as_json
 from garant import events
 from garant import terms as t
+from garant.client.status.explanations import RequestSum
 from garant.events.codec import decode_entry_with_event, encode
 from garant.time import HOUR, format_instant
 from services.audit.explanations.credit_proof import explain_from_checkpoints
-from services.audit.explanations.request_sums import RequestSum
 from services.audit.figures import monitoring_gaps
 from services.audit.previews.credit_preview import preview_partition
 from services.sla.checkpoints import store

@@ -11,9 +11,9 @@ from msgspec.structs import replace
 
 from cli.outages.credit_report import credits_as_json, print_credits
 from garant import terms as t
+from garant.client.status.explanations import OVER_LIMIT
 from garant.events.codec import encode
 from garant.time import HOUR, MINUTE
-from services.audit.explanations.explanation import OVER_LIMIT
 from services.audit.previews.credit_preview import preview_partition
 from services.audit.what_if.terms_comparison import sum_up_partition
 from shared.previews.comparison import Figures

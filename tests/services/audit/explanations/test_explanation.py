@@ -12,6 +12,7 @@ from msgspec.structs import replace
 from rich.console import Console
 
 from cli.audit.explanation_page import print_explanation
+from garant.client.status.explanations import Explanation
 from garant.events import (
     ClockAdvanced,
     DowntimeCorrected,
@@ -25,10 +26,11 @@ from garant.events import (
 from garant.events.codec import encode
 from garant.money import Amount, round_half_up
 from garant.time import HOUR, Instant, parse_instant
-from services.audit.explanations.explanation import CreditNotInJournal, Explanation, explain_credit
-from services.audit.figures.format_values import format_fraction, format_local_time
+from services.audit.explanations.explanation import CreditNotInJournal, explain_credit
+from services.audit.figures.format_values import format_local_time
 from services.sla.checkpoints.credit_revisions import CreditRevision, replay_records
 from services.sla.projections.engine.sla_projection import SlaProjection
+from shared.figures.credit_calculation import format_fraction
 from shared.locales.durations import format_duration
 from tests.services.audit.kit.example_journal import (
     BECAUSE,

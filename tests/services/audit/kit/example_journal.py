@@ -9,6 +9,7 @@ from decimal import Decimal
 from msgspec import Raw, Struct
 from msgspec.structs import replace
 
+from garant.client.status.explanations import Explanation
 from garant.events import (
     ClockAdvanced,
     CreditGranted,
@@ -27,7 +28,7 @@ from garant.events.origin import ORIGIN
 from garant.money import Amount
 from garant.terms import BUILT_IN, Exact, StartedDay, Terms, Tier, Tiers
 from garant.time import parse_instant
-from services.audit.explanations.explanation import Explanation, explain_credit
+from services.audit.explanations.explanation import explain_credit
 from services.sla.checkpoints.credit_revisions import CreditRevision, replay_records
 from services.sla.projections.engine.history import History
 from services.sla.projections.engine.sla_projection import SlaProjection
