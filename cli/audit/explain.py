@@ -53,7 +53,7 @@ def explain(credit: str, archive: str | None, as_json: bool, full_replay: bool =
     explanation = prove_credit(settings, credit, full_replay, report_waiting)
     evidence = find_evidence(settings, explanation.changes, None if archive is None else _reader_of(archive))
     if as_json:
-        sys.stdout.buffer.write(encode(structs.asdict(explanation) | {"evidence": evidence}) + b"\n")
+        sys.stdout.buffer.write(encode(structs.replace(explanation, evidence=tuple(evidence))) + b"\n")
     else:
         console = Console(highlight=False)
         console.width = min(console.width, _WIDTH) if console.is_terminal else _WIDTH

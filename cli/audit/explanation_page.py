@@ -18,13 +18,13 @@ from garant.client.status.explanations import (
     ConfirmedChange,
     Explanation,
     FeeLine,
+    PeriodFigures,
     TargetPeriod,
     TicketLateness,
 )
 from garant.money import format_amount
 from garant.time import format_instant, parse_instant
 from services.audit.figures.format_values import describe_excluded, format_local_time
-from services.sla.projections.measures.subscriptions import MonthFigures
 from shared.figures.credit_calculation import describe_limit, earned_amount, format_fraction
 from shared.locales.durations import format_duration
 from shared.locations.monitors import MONITOR_CHECK, REPORTED_BY
@@ -128,7 +128,7 @@ def _what_happened(console: Console, found: Explanation) -> None:
     _grid(console, rows)
 
 
-def _month(found: Explanation, figures: MonthFigures) -> Iterator[tuple[str, str]]:
+def _month(found: Explanation, figures: PeriodFigures) -> Iterator[tuple[str, str]]:
     why_not = " for this period" if found.measured_ms else ", because nothing was measured"
     result = {True: "kept", False: "missed", None: f"not evaluated{why_not}"}
     as_up = ", counted as up" if excluded_is_up(found.terms.uptime) else ""

@@ -13,7 +13,9 @@ from services.audit.changes.api import change_routes
 from services.audit.changes.recent_changes import RecentChanges
 from services.audit.evidence.api import Sign, evidence_routes, portal_evidence_routes
 from services.audit.evidence.builder import EvidenceBuilder
-from services.audit.figures.api import account_routes, consequence_routes, late_fact_routes
+from services.audit.explanations.api import explanation_routes, portal_explanation_routes
+from services.audit.explanations.credit_explanations import CreditExplanations
+from services.audit.figures.api import account_routes, consequence_routes, gap_routes, late_fact_routes
 from services.audit.figures.expected_api import expected_credit_routes
 from services.audit.figures.reported_spans import ReportedSpan
 from services.audit.previews.api import credit_preview_routes
@@ -49,6 +51,7 @@ class Audit:
         self.budgets = BudgetBook(self.replica)
         self._evidence = EvidenceBuilder(kafka, self.replica)
         self.changes = RecentChanges(kafka, clock)
+        self._explanations = CreditExplanations(kafka)
 
     def list_tasks(self) -> dict[str, Task]:
         return {
@@ -72,6 +75,8 @@ class Audit:
             account_budget_routes(replica, clock),
             budget_routes(self.budgets, targets.name),
             evidence_routes(self._evidence, sign, page_url),
+            explanation_routes(self._explanations),
+            gap_routes(self._kafka, clock),
         ]
 
     def list_portal_routes(self, targets: TargetFacts, sign: Sign, page_url: str) -> list[APIRouter]:
@@ -81,4 +86,5 @@ class Audit:
             account_routes(replica, clock, None, targets.name, targets.read_spans, targets.is_gone),
             account_budget_routes(replica, clock),
             portal_evidence_routes(self._evidence, sign, page_url),
+            portal_explanation_routes(self._explanations),
         ]

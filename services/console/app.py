@@ -22,9 +22,6 @@ from starlette.middleware.gzip import GZipMiddleware
 
 from garant.client import RequestRefused, ServiceAway
 from garant.client.tokens import TokenMissing
-from services.audit.explanations.credit_explanations import CreditExplanations
-from services.audit.explanations.quick_explanation import MODULES
-from services.audit.replay.worker_processes import prepare_processes
 from services.console.access.browser_security import BrowserSecurity
 from services.console.access.errors import RoleMissing
 from services.console.access.sessions import Sessions
@@ -38,12 +35,10 @@ from services.console.staff.screen import find_screens
 from services.console.staff.sign_in import sign_in_routes
 from shared.clock import Clock, wall_clock
 from shared.pages.assets import Assets
-from shared.pages.credits.evidence_files import EvidenceFiles
 from shared.pages.errors import ForeignForm, SignInNeeded
 from shared.pages.forms import describe_refusal
 from shared.pages.preparing import show_preparation
 from shared.runtime.background_tasks import BackgroundTasks
-from shared.runtime.demonstration import read_step
 from shared.runtime.metrics import register_process_metrics
 from shared.security.tokens import service_token
 from shared.service import health
@@ -82,8 +77,6 @@ def build_app(
     @contextlib.asynccontextmanager
     async def lifespan(_app: FastAPI) -> AsyncIterator[None]:
         updates = asyncio.create_task(live.run())
-        if not read_step():  # leave the CPU to the demo while it is being prepared
-            prepare_processes(MODULES)  # so that the first credit is explained as quickly as the others
         log.info("console.started", port=settings.port)
         yield
         updates.cancel()
@@ -95,8 +88,6 @@ def build_app(
     app = FastAPI(title="Garant console", openapi_url=None, lifespan=lifespan, dependencies=checks)
     app.state.console, app.state.live = console, live
     app.state.kafka = kafka
-    app.state.explanations = CreditExplanations(kafka)
-    app.state.evidence = EvidenceFiles(kafka)
     app.state.outage_imports = BackgroundTasks("import", keep=100, at_a_time=1)
     registry = CollectorRegistry()
     register_process_metrics(registry, "console")

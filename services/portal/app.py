@@ -17,20 +17,14 @@ from starlette.datastructures import Headers, MutableHeaders
 from starlette.middleware.gzip import GZipMiddleware
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
-from garant.client.status.evidence import GET_OWN_EVIDENCE
-from services.audit.explanations.credit_explanations import CreditExplanations
-from services.audit.explanations.quick_explanation import MODULES
-from services.audit.replay.worker_processes import prepare_processes
 from services.portal import credit_links, pages, sign_in
-from services.portal.customer_request import LANGUAGE_COOKIE, CustomerContext, Portal, read_customer
+from services.portal.customer_request import LANGUAGE_COOKIE, Portal, read_customer
 from services.portal.error_pages import add_error_pages
 from services.portal.settings import PortalSettings
 from shared.clock import Clock, wall_clock
 from shared.pages.assets import Assets
 from shared.pages.browser_security import add_security_headers, is_same_origin
-from shared.pages.credits.evidence_files import EvidenceFiles
 from shared.pages.preparing import show_preparation
-from shared.runtime.demonstration import read_step
 from shared.runtime.metrics import register_process_metrics
 from shared.security.tokens import PORTAL_TOKEN, service_token
 from shared.service import health
@@ -55,16 +49,13 @@ def build_app(
 
     @contextlib.asynccontextmanager
     async def lifespan(_app: FastAPI) -> AsyncIterator[None]:
-        if not read_step():  # leave the CPU to a demonstration that is still being prepared
-            prepare_processes(MODULES)  # so that the first credit is explained as quickly as the others
         log.info("portal.started", port=settings.port)
         yield
         portal.calls.shutdown(wait=False, cancel_futures=True)
 
     # A redirect to the address without its last slash would be built from the request's Host.
     app = FastAPI(title="Garant portal", openapi_url=None, lifespan=lifespan, redirect_slashes=False)
-    app.state.portal, app.state.kafka, app.state.explanations = portal, kafka, CreditExplanations(kafka)
-    app.state.evidence = EvidenceFiles(kafka, CustomerContext.status, GET_OWN_EVIDENCE)
+    app.state.portal, app.state.kafka = portal, kafka
     registry = CollectorRegistry()
     register_process_metrics(registry, "portal")
     add_health(app, live=lambda: [], ready=lambda: [], registry=registry)

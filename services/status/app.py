@@ -18,6 +18,7 @@ from kafka.errors import KafkaError
 from sqlalchemy.exc import DBAPIError, OperationalError
 
 from garant.errors import OperatorError
+from services.audit.replay.worker_processes import prepare_service_workers
 from services.audit.wiring import Audit, TargetFacts
 from services.status.alerts.wiring import wire_alerts
 from services.status.api import build_api
@@ -65,6 +66,7 @@ async def serve(
         log.error("status.config.refused", mistakes=config.mistakes)
     config = config.model_copy(update={"url": config.url or settings.public_url})
     _check_ports(settings)
+    prepare_service_workers()
     await asyncio.to_thread(make_private_folder, home)
     await asyncio.to_thread(settings.folder_path(home).mkdir, parents=True, exist_ok=True)
     engine = open_engine(settings.engine_url(home), DATABASE)

@@ -3,8 +3,11 @@ work is done."""
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Callable, Hashable
+from concurrent.futures import ThreadPoolExecutor
 from copy import copy
+from math import inf
 from threading import Condition, Semaphore, Thread
 from time import monotonic
 
@@ -14,6 +17,13 @@ from garant.errors import OperatorError
 
 log = structlog.get_logger()
 
+_WAITERS = ThreadPoolExecutor(200, "waiting")
+
+
+async def wait_in_thread[T](wait: Callable[..., T], *arguments: object) -> T:
+    """Calls `wait`, which blocks for seconds, without taking one of the 40 threads that all routes share."""
+    return await asyncio.get_running_loop().run_in_executor(_WAITERS, wait, *arguments)
+
 
 class BackgroundTask:
     """The state of a background job. `problem` says why it failed. Once `is_done`, the state is final."""
@@ -21,7 +31,9 @@ class BackgroundTask:
     def __init__(self) -> None:
         self.problem = ""
         self.is_done = False
-        self.ended_at = float("inf")  # in seconds of `monotonic`
+        self.error_type: type[Exception] | None = None
+        self.ended_at = inf
+        """When the job ended, in seconds of `time.monotonic`."""
 
 
 class BackgroundTasks[T: BackgroundTask]:
@@ -69,7 +81,7 @@ class BackgroundTasks[T: BackgroundTask]:
             with self._slots:
                 work(task)
         except Exception as error:
-            task.problem = str(error) or type(error).__name__
+            task.error_type, task.problem = type(error), str(error) or type(error).__name__
             if not isinstance(error, OperatorError):
                 log.error("task.failed", task=self._name, exc_info=error)
         finally:

@@ -10,7 +10,7 @@ from datetime import date
 from typing import Literal
 
 from garant.choices import PeriodLength, Severity, State
-from garant.client.answer import Field
+from garant.client.answer import Answer, Field
 from garant.client.endpoint import Endpoint
 from garant.client.fields import Money, Time
 from garant.client.status.figures import Figures
@@ -347,3 +347,14 @@ GET_PORTAL_MONTH = Endpoint("GET", "/portal/accounts/{account}/months/{month}", 
 GET_TICKET_CHANGES = Endpoint("GET", "/accounts/{account}/ticket-changes", dict[str, TicketChanges])
 GET_PORTAL_CHANGES = Endpoint("GET", "/portal/accounts/{account}/ticket-changes", dict[str, TicketChanges])
 LIST_CONSEQUENCES = Endpoint("GET", "/accounts/{account}/consequences", list[Consequences])
+
+
+class MonitoringGap(Answer):
+    """A time in which one of a subscription's targets was unmeasured."""
+
+    target: str
+    starts_at: Time
+    ends_at: Time
+
+
+LIST_GAPS = Endpoint("GET", "/accounts/{account}/subscriptions/{subscription}/gaps", list[MonitoringGap])

@@ -20,6 +20,7 @@ class SignedEvidence(Answer):
         description="The URL of the status page, which publishes the signing keys. Empty if no URL is "
         "configured"
     )
+    is_signed: bool = Field(default=True, description="Can be false only if you asked with `or_unsigned`")
 
 
 class StaffEvidence(SignedEvidence):

@@ -3,12 +3,17 @@
 from __future__ import annotations
 
 from datetime import date
-from typing import Any, Literal
+from typing import Annotated, Any, Literal
 
 from msgspec import Struct
+from msgspec.structs import replace
 
+from garant.client.answer import Answer, Deferred, Field
+from garant.client.endpoint import Endpoint
+from garant.client.reading import ReadWith, read
 from garant.client.status.late_facts import LateFact
 from garant.events import Credit, DowntimeCorrected, Event, Evidence, ProbeResult, QuarterFigures
+from garant.events.codec import decode_as, encode
 from garant.money import Amount
 from garant.terms import Terms
 from garant.time import Instant
@@ -163,6 +168,44 @@ class MaintenanceLine(Struct, frozen=True):
     excluded: str
 
 
+class Vote(Struct, frozen=True):
+    """How many `results` of a check from one location had this `outcome`."""
+
+    check: str
+    location: str
+    outcome: str
+    results: int
+
+
+class ConfirmedChange(Struct, frozen=True):
+    """The probe results that confirmed a target's new state, from the first slot to the last: the number of
+    votes, the first few failures, and a `note` if there are no results."""
+
+    target: str
+    state: str
+    first_slot: Instant
+    last_slot: Instant
+    votes: tuple[Vote, ...]
+    failures: tuple[ProbeResult, ...]
+    note: str | None
+
+
+class LocationSpan(Struct, frozen=True):
+    """A span in which most results of a location had this `outcome`: up, down or unknown."""
+
+    starts_at: Instant
+    ends_at: Instant
+    outcome: str
+
+
+class LocationResults(Struct, frozen=True):
+    """One location's results for a target, as spans. Nothing is known about the time between the spans."""
+
+    target: str
+    location: str
+    spans: tuple[LocationSpan, ...]
+
+
 class PeriodFigures(QuarterFigures, frozen=True):
     """The uptime figures of a closed month, quarter or year. `terms` names the version that applied."""
 
@@ -239,41 +282,31 @@ class Explanation(Struct, frozen=True):
     this target."""
     claim_from: date | None = None
     """The date on which the last outage ended, if the deadline to claim the credit runs from that date."""
+    evidence: tuple[ConfirmedChange, ...] = ()
+    """The probe results that confirmed each change of state. Empty until they are read."""
+    locations: tuple[LocationResults, ...] | None = None
+    """How each location saw the outage. None until the results are read, and in `garant explain`."""
 
 
-class Vote(Struct, frozen=True):
-    """How many `results` of a check from one location had this `outcome`."""
-
-    check: str
-    location: str
-    outcome: str
-    results: int
+def _decode_explanation(json: dict[str, Any]) -> Explanation:
+    facts = read(tuple[LateFact, ...], json["late_facts"])  # msgspec cannot convert their times and amounts
+    return replace(decode_as(Explanation, encode(json | {"late_facts": []})), late_facts=facts)
 
 
-class ConfirmedChange(Struct, frozen=True):
-    """The probe results that confirmed a target's new state, from the first slot to the last: the number of
-    votes, the first few failures, and a `note` if there are no results."""
-
-    target: str
-    state: str
-    first_slot: Instant
-    last_slot: Instant
-    votes: tuple[Vote, ...]
-    failures: tuple[ProbeResult, ...]
-    note: str | None
+_OBJECT = Deferred("GetPydanticSchema", lambda _, describe: describe(dict[str, Any]))
+"""Describes the struct in the OpenAPI document, because pydantic does not know msgspec's types."""
 
 
-class LocationSpan(Struct, frozen=True):
-    """A span in which most results of a location had this `outcome`: up, down or unknown."""
+class ExplanationProgress(Answer):
+    """A credit's explanation so far. `explanation` is the object that `garant explain --json` prints."""
 
-    starts_at: Instant
-    ends_at: Instant
-    outcome: str
+    explanation: Annotated[Explanation, ReadWith(_decode_explanation), _OBJECT] | None = None
+    step: int = Field(description="How often the explanation has grown")
+    is_done: bool = Field(description="Whether this answer is final. If not, ask again")
+    problem: str = Field(description="Why the explanation or its proof is missing, or empty")
 
 
-class LocationResults(Struct, frozen=True):
-    """One location's results for a target, as spans. Nothing is known about the time between the spans."""
-
-    target: str
-    location: str
-    spans: tuple[LocationSpan, ...]
+GET_EXPLANATION = Endpoint("GET", "/explanations/{credit}", ExplanationProgress)
+GET_OWN_EXPLANATION = Endpoint(
+    "GET", f"/portal/accounts/{{account}}{GET_EXPLANATION.path}", ExplanationProgress
+)

@@ -3,19 +3,14 @@ journal partition."""
 
 from __future__ import annotations
 
-import resource
-from collections.abc import Iterator
 from functools import partial
 from time import monotonic
 
 import structlog
 
 from garant.errors import Conflict, Unavailable
-from services.audit.evidence.replay_file import Evidence, EvidenceDiffers, NoHistory, make_evidence
+from services.audit.evidence.replay_file import Evidence, EvidenceDiffers, NoHistory, fetch_evidence
 from services.audit.replay.replica import JournalReplica
-from services.audit.replay.worker_processes import ProcessKilled, run_tasks
-from services.sla.checkpoints.memory import spare_bytes
-from services.sla.runtime.journal import KafkaJournal
 from shared.runtime.background_tasks import BackgroundTask, BackgroundTasks
 from shared.settings import KafkaSettings
 
@@ -29,7 +24,6 @@ _WAIT_S = 5.0
 class _Build(BackgroundTask):
     evidence: Evidence | None = None
     began = 0.0
-    error: type[Exception] = Unavailable
 
 
 class EvidenceBuilder:
@@ -42,18 +36,20 @@ class EvidenceBuilder:
         self._changed_at = 0.0
         replica.listen(self._note_change)
 
-    def get(self, account: str, waited_s: float = 0) -> Evidence | None:
+    def get(self, account: str, waited_s: float = 0, wait: bool = True) -> Evidence | None:
         """Returns the account's unsigned evidence file, or None while it is being built. A caller that polls
         passes the seconds since its first request as `waited_s`. The file has everything recorded before that
         request. Raises Conflict if there can be no file, and Unavailable if the build fails."""
         asked_at = monotonic() - waited_s
-        request = partial(self._builds.request, account, _Build, partial(self._build, account))
-        build = request(wait_s=_WAIT_S)
+        work, wait_s = partial(self._build, account), _WAIT_S if wait else 0
+        build = self._builds.request(account, _Build, work, wait_s=wait_s)
         if build.evidence and build.began < asked_at and not self._is_current(build.began):
-            build = request(again=True, wait_s=_WAIT_S)
+            build = self._builds.request(account, _Build, work, again=True, wait_s=wait_s)
         if build.problem:
             log.warning("evidence.failed", account=account, error=build.problem)
-            raise build.error(build.problem)
+            raise (Conflict if build.error_type in (NoHistory, EvidenceDiffers) else Unavailable)(
+                build.problem
+            )
         return build.evidence
 
     def _is_current(self, began: float) -> bool:
@@ -64,15 +60,4 @@ class EvidenceBuilder:
 
     def _build(self, account: str, build: _Build) -> None:
         build.began = monotonic()
-        try:
-            [(_, build.evidence), _] = run_tasks([partial(_replay, self._kafka, account)], 2, (__name__,))
-        except (NoHistory, EvidenceDiffers) as error:
-            build.error, build.problem = Conflict, str(error)
-        except MemoryError, ProcessKilled:
-            build.problem = "The status service's replay was cut short. Check its memory limit."
-
-
-def _replay(kafka: KafkaSettings, account: str) -> Iterator[Evidence]:
-    if (spare := spare_bytes()) is not None:  # at the container's limit the service would be killed, too
-        resource.setrlimit(resource.RLIMIT_DATA, (spare + 1, spare + 1))  # Linux ignores a limit of 0
-    yield make_evidence(KafkaJournal(kafka), account)
+        build.evidence = fetch_evidence(self._kafka, account)

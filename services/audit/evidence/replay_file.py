@@ -31,7 +31,6 @@ from services.sla.runtime.journal import Journal, KafkaJournal
 from shared.calendar import tzdata_version
 from shared.settings import KafkaSettings
 
-MEDIA_TYPE = "application/jsonl"
 _MAX_DIFFERENCES = 5
 
 

@@ -1,6 +1,6 @@
 """Computes credit explanations in the background: what happened, and a replay that proves the amount.
 
-Both run in separate processes, so that they do not slow down other pages. An explanation is cached only
+Both run in separate processes, so that they do not slow down the status page. An explanation is cached only
 briefly, because a correction can change its figures without causing a new revision.
 """
 
@@ -9,23 +9,22 @@ from __future__ import annotations
 from functools import partial
 from time import monotonic
 
-from services.audit.explanations.quick_explanation import ExplainedCredit, explain_progressively
+from garant.client.status.explanations import Explanation
+from services.audit.explanations.quick_explanation import explain_progressively
 from shared.runtime.background_tasks import BackgroundTask, BackgroundTasks
 from shared.settings import KafkaSettings
 
 _KEPT_MOST = 500
 _AT_A_TIME = 2
 _FRESH_S = 15.0
+_WAIT_S = 5.0
 
 
 class ExplanationTask(BackgroundTask):
     """The job that explains one credit. `found` is the explanation so far, and `step` counts its updates."""
 
-    def __init__(self) -> None:
-        super().__init__()
-        self.found: ExplainedCredit | None = None
-        self.step = 0
-        self.found_at = 0.0
+    found: Explanation | None = None
+    step = 0
 
 
 class CreditExplanations:
@@ -36,23 +35,28 @@ class CreditExplanations:
         self._tasks = BackgroundTasks[ExplanationTask]("explanation", _KEPT_MOST, _AT_A_TIME)
 
     def explain(
-        self, credit: str, revision: int, after: int = 0, wait_s: float = 0, account: str | None = None
+        self, credit: str, account: str | None, revision: int | None, after: int | None, wait: bool
     ) -> ExplanationTask:
-        """Explains `revision` of a credit in the background, unless a fresh explanation exists. The result
-        grows in steps. Waits up to `wait_s` until the task has completed more than `after` steps."""
+        """Explains a credit in the background, unless a fresh explanation of that `revision` exists. With
+        `wait`, waits briefly until the task is done or has completed more than `after` steps.
+
+        A request that waits also gets a recent failure, instead of starting anew. Otherwise polls that
+        alternate between two instances might never see the failure."""
         known = self._tasks.find(key := (account, credit, revision))
+        is_old = known is not None and monotonic() - known.ended_at > _FRESH_S
+        if known and known.problem and wait and not is_old:
+            return known
         return self._tasks.request(
             key,
             ExplanationTask,
             partial(self._explain, credit, account),
-            again=known is not None and monotonic() - known.found_at > _FRESH_S,
-            wait_s=wait_s,
-            is_enough=lambda task: task.step > after,
+            again=is_old,
+            wait_s=_WAIT_S if wait else 0,
+            is_enough=lambda task: after is not None and task.step > after,
         )
 
     def _explain(self, credit: str, account: str | None, task: ExplanationTask) -> None:
         for found in explain_progressively(self._kafka, credit, account):
             with self._tasks.changed:
-                task.found, task.found_at = found, monotonic()
-                task.step += 1
+                task.found, task.step = found, task.step + 1
                 self._tasks.changed.notify_all()

@@ -1,4 +1,4 @@
-"""Explains a credit for the console, part by part. The proof is a replay that reproduces the credit.
+"""Explains a credit for pages and scripts, part by part. The proof is a replay that reproduces the credit.
 
 If the replay can start from a checkpoint (a saved state), explanation and proof come together. Otherwise the
 explanation comes first, from the SLA service's last snapshot. The proof follows after a full replay.
@@ -13,7 +13,7 @@ import structlog
 from msgspec import Struct
 from msgspec.structs import replace
 
-from garant.client.status.explanations import ConfirmedChange, Explanation, LocationResults
+from garant.client.status.explanations import Explanation
 from garant.client.status.late_facts import LateFact
 from garant.events import Credit
 from garant.time import DAY, parse_instant
@@ -42,18 +42,6 @@ from shared.topics import JOURNAL
 
 log = structlog.get_logger()
 
-MODULES = (__name__,)
-"""The modules to import once for all the worker processes that explain credits."""
-
-
-class ExplainedCredit(Struct, frozen=True):
-    """An explanation with its probe results. `evidence` has the results that confirmed each change of state,
-    and `locations` how each location saw the outage. Until the results are read, these are [] and None."""
-
-    explanation: Explanation
-    evidence: list[ConfirmedChange]
-    locations: tuple[LocationResults, ...] | None
-
 
 class Proof(Struct, frozen=True):
     """Whether a replay of `entries` journal entries reproduced the credit's published bytes exactly."""
@@ -67,7 +55,7 @@ class Proof(Struct, frozen=True):
 
 def explain_progressively(
     settings: KafkaSettings, credit: str, account: str | None = None
-) -> Iterator[ExplainedCredit]:
+) -> Iterator[Explanation]:
     """Yields ever fuller explanations of the credit with the id `credit`: what happened, what each location
     saw, and the proof by replay. The work runs in other processes. With `account`, only that account's
     credits are searched.
@@ -76,18 +64,18 @@ def explain_progressively(
     """
     explained, proof = None, None
     for _, explained_part in run_tasks(
-        [partial(_explain_from_checkpoints, settings, credit, account)], 2, MODULES
+        [partial(_explain_from_checkpoints, settings, credit, account)], 2, (__name__,)
     ):
         if explained_part is not None:
             explained = explained_part
             yield explained
     if explained is not None:
         return
-    tasks: list[Callable[[], Iterator[ExplainedCredit | Proof]]] = [
+    tasks: list[Callable[[], Iterator[Explanation | Proof]]] = [
         partial(explain_from_snapshot, settings, credit, account),
         partial(_prove, settings, credit, account),
     ]
-    for _, part in run_tasks(tasks, len(tasks), MODULES):
+    for _, part in run_tasks(tasks, len(tasks), (__name__,)):
         if isinstance(part, Proof):
             proof = part
         elif part is not None:
@@ -98,31 +86,31 @@ def explain_progressively(
 
 def _explain_from_checkpoints(
     settings: KafkaSettings, credit: str, account: str | None
-) -> Iterator[ExplainedCredit]:
+) -> Iterator[Explanation]:
     """Yields the explanation without and then with probe results, or nothing if checkpoints are unusable."""
     try:
         explanation = explain_from_checkpoints(settings, credit, account)
     except CheckpointUnusable as error:
         log.info("explanation.full-replay", credit=credit, reason=str(error))
         return
-    yield ExplainedCredit(explanation, [], None)
+    yield explanation
     with open_reader(settings) as reader:
         yield _add_results(settings, explanation, reader)
 
 
-def _add_results(settings: KafkaSettings, explanation: Explanation, reader: OffsetLookup) -> ExplainedCredit:
-    evidence = find_evidence(settings, explanation.changes, reader=reader)
-    return ExplainedCredit(explanation, evidence, find_location_results(settings, explanation, reader))
-
-
-def _add_proof(explained: ExplainedCredit, proof: Proof) -> ExplainedCredit:
-    proved = replace(
-        explained.explanation,
-        replay_agrees=proof.agrees,
-        replayed_entries=proof.entries,
-        late_facts=proof.late_facts,
+def _add_results(settings: KafkaSettings, explanation: Explanation, reader: OffsetLookup) -> Explanation:
+    evidence = tuple(find_evidence(settings, explanation.changes, reader=reader))
+    return replace(
+        explanation, evidence=evidence, locations=find_location_results(settings, explanation, reader)
     )
-    return replace(explained, explanation=proof.explanation or proved)
+
+
+def _add_proof(explained: Explanation, proof: Proof) -> Explanation:
+    if proof.explanation:
+        return replace(proof.explanation, evidence=explained.evidence, locations=explained.locations)
+    return replace(
+        explained, replay_agrees=proof.agrees, replayed_entries=proof.entries, late_facts=proof.late_facts
+    )
 
 
 def _prove(settings: KafkaSettings, credit: str, account: str | None) -> Iterator[Proof]:
@@ -135,13 +123,13 @@ def _prove(settings: KafkaSettings, credit: str, account: str | None) -> Iterato
 
 def explain_from_snapshot(
     settings: KafkaSettings, credit: str, account: str | None = None
-) -> Iterator[ExplainedCredit]:
+) -> Iterator[Explanation]:
     """Yields the credit's explanation twice: first without the probe results behind it, then with them.
     Neither includes the proof by replay."""
     with open_reader(settings) as reader:
         revisions = find_revisions(settings, credit, reader, account)
         explanation = explain_present(settings, revisions, _restore_credit(settings, revisions, reader))
-        yield ExplainedCredit(explanation, [], None)
+        yield explanation
         yield _add_results(settings, explanation, reader)
 
 

@@ -2,24 +2,31 @@
 
 from __future__ import annotations
 
+from asyncio import Semaphore
 from collections.abc import Awaitable, Callable, Sequence
 from datetime import date
+from functools import partial
 from typing import Annotated
 
 from fastapi import APIRouter, Depends, Path, Query
 
 from garant.client.billing.credits import CreditReviews
-from garant.client.status.account_month import AccountMonth, Consequences, TicketChanges
+from garant.client.status.account_month import AccountMonth, Consequences, MonitoringGap, TicketChanges
 from garant.client.status.late_facts import LateFact
+from garant.errors import OperatorError, Unavailable
 from services.audit.figures.account_month import read_account_month
 from services.audit.figures.consequences import read_consequences
+from services.audit.figures.monitoring_gaps import find_gaps
 from services.audit.figures.monthly_list import list_month
 from services.audit.figures.reported_spans import ReportedSpan
 from services.audit.figures.ticket_journal import TicketJournal
 from services.audit.figures.under_review import review_consequences, review_month, without_doubts
 from services.audit.replay.replica import JournalReplica
+from services.audit.replay.worker_processes import run_tasks
 from services.sla.projections.measures.subscriptions import all_targets
 from shared.clock import Clock
+from shared.runtime.background_tasks import wait_in_thread
+from shared.settings import KafkaSettings
 from shared.web.api import AnyId
 
 MonthName = Annotated[str, Path(pattern=r"^(current|[12][0-9]{3}-(0[1-9]|1[0-2]))$", examples=["2027-01"])]
@@ -130,5 +137,22 @@ def late_fact_routes(replica: JournalReplica) -> APIRouter:
     def list_late_facts(account: AnyId) -> list[LateFact]:
         """The late events that changed a customer's downtime, verdicts or credits, oldest first."""
         return replica.late_facts(account)
+
+    return routes
+
+
+def gap_routes(kafka: KafkaSettings, clock: Clock) -> APIRouter:
+    routes, one_at_a_time = APIRouter(tags=["figures"]), Semaphore()
+
+    @routes.get("/accounts/{account}/subscriptions/{subscription}/gaps")
+    async def list_gaps(account: AnyId, subscription: AnyId, since: date, until: date) -> list[MonitoringGap]:
+        """When a subscription's targets were unmeasured, the longest gap first. `until` is not included."""
+        task = partial(find_gaps, kafka, account, subscription, (since, until), clock())
+        try:
+            async with one_at_a_time:  # each loads a journal partition's state
+                [(_, gaps), _] = await wait_in_thread(lambda: list(run_tasks([task], 2)))
+        except OperatorError as error:
+            raise Unavailable(str(error)) from None
+        return [MonitoringGap.model_validate(gap) for gap in gaps or ()]
 
     return routes

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from datetime import date
 
 from garant.errors import OperatorError
@@ -16,8 +17,9 @@ from shared.settings import KafkaSettings
 
 def find_gaps(
     kafka: KafkaSettings, account: str, subscription: str, dates: tuple[date, date], now: int
-) -> list[ObservedSpan]:
-    """Returns the unmeasured spans from the first of the local `dates` up to the second, the longest first.
+) -> Iterator[list[ObservedSpan]]:
+    """Yields one list: the unmeasured spans between the two local `dates`, the longest first. Unlike the
+    replica, it counts a correction that the journal has not recorded yet. Run it with `run_tasks`.
     Raises OperatorError if the journal cannot be read or lacks the subscription."""
     with open_histories(kafka) as histories:
         history = histories.read(histories.partition_of(account), now)[0].history
@@ -34,7 +36,7 @@ def find_gaps(
         for begins, ends, state in _states(view, target, start, end)
         if state not in (TimelineState.UP, TimelineState.DOWN, TimelineState.FAILING)
     ]
-    return sorted(gaps, key=lambda gap: gap.starts_at - gap.ends_at)
+    yield sorted(gaps, key=lambda gap: gap.starts_at - gap.ends_at)
 
 
 def _states(view: SubscriptionView, target: str, start: int, end: int) -> list[TimelineSpan]:

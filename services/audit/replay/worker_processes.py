@@ -4,15 +4,17 @@ from __future__ import annotations
 
 import multiprocessing
 import os
+import resource
 import signal
-import threading
 import traceback
 from collections.abc import Callable, Iterator, Sequence
-from multiprocessing import forkserver, resource_tracker
+from contextlib import suppress
+from multiprocessing import forkserver
 from multiprocessing.connection import Connection, wait
 from typing import Any, cast
 
 from garant.errors import OperatorError
+from services.sla.checkpoints.memory import spare_bytes
 from shared.runtime import logs
 
 type Task[T] = Callable[[], Iterator[T]]
@@ -20,42 +22,41 @@ type Task[T] = Callable[[], Iterator[T]]
 
 CORES = os.cpu_count() or 1
 _MODULES = ("services.sla.runtime.journal", "services.audit.replay.partition_replay")
-_IDLE_S = 120.0
-_starting = threading.Lock()
-_idle_timer: threading.Timer | None = None
-_runs: set[int] = set()
-"""Identifies the calls of `run_tasks` that are under way."""
+_SERVICE_MODULES = (
+    *("services.audit.explanations.quick_explanation", "services.audit.evidence.replay_file"),
+    *("services.audit.previews.credit_preview", "services.audit.what_if.terms_comparison"),
+    "services.audit.figures.monitoring_gaps",
+)
+_NICE = 10
+_CUT_SHORT = "The status service's replay was cut short. Check its memory limit."
+_is_service = False
 
 
 class ProcessKilled(OperatorError):
     """A process ended in the middle of its task."""
 
 
-def prepare_processes(modules: Sequence[str]) -> Any:
+def prepare_service_workers() -> None:
+    """Makes every later task of this process give way to the service that it runs: a task gets a process of
+    its own, a lower priority, and only the memory that the container has left. Also starts the fork server,
+    which stays, so that no request waits a second for its imports."""
+    global _is_service
+    _is_service = True
+    _start_fork_server(())
+
+
+def _start_fork_server(modules: Sequence[str]) -> Any:
     """Starts the fork server unless it is running, and returns the multiprocessing context for new processes.
-    The server imports `modules` in the background, which takes a second. It uses 45 MB, so it ends after two
-    idle minutes."""
-    global _idle_timer
+    The server imports `modules` in the background."""
     # Unlike fork, this is safe with threads; unlike spawn, modules are imported once for all processes.
     context = multiprocessing.get_context("forkserver")
-    context.set_forkserver_preload(list(modules))
-    with _starting:
-        forkserver.ensure_running()
-        if _idle_timer is not None:
-            _idle_timer.cancel()
-        _idle_timer = threading.Timer(_IDLE_S, _stop_if_idle, [modules])
-        _idle_timer.daemon = True
-        _idle_timer.start()
+    context.set_forkserver_preload(list(_SERVICE_MODULES if _is_service else modules))
+    forkserver.ensure_running()
+    if _is_service:
+        with suppress(OSError):  # the workers inherit the server's priority
+            server = cast("Any", forkserver)._forkserver._forkserver_pid
+            os.setpriority(os.PRIO_PROCESS, server, os.getpriority(os.PRIO_PROCESS, 0) + _NICE)
     return context
-
-
-def _stop_if_idle(modules: Sequence[str]) -> None:
-    with _starting:
-        if not (_runs or multiprocessing.active_children() or multiprocessing.parent_process()):
-            cast("Any", forkserver)._forkserver._stop()
-            cast("Any", resource_tracker)._resource_tracker._stop()
-            return
-    prepare_processes(modules)
 
 
 def run_tasks[T](
@@ -67,21 +68,20 @@ def run_tasks[T](
     its reader, so results do not pile up in memory. Raises the first failed task's error, or ProcessKilled,
     after ending all processes. The `modules` that the tasks need are imported once for all processes.
     """
-    if processes == 1:
+    if processes == 1 and not _is_service:
         for number, task in enumerate(tasks):
             yield from ((number, result) for result in task())
             yield number, None
         return
     waiting = list(enumerate(tasks))
     running: dict[Connection, tuple[int, Any]] = {}
-    _runs.add(id(running))
     try:
-        context = prepare_processes(modules)
+        context = _start_fork_server(modules)
         while waiting or running:
             while waiting and len(running) < processes:
                 number, task = waiting.pop(0)
                 receiver, sender = context.Pipe(duplex=False)
-                process = context.Process(target=_run_task, args=(task, sender), daemon=True)
+                process = context.Process(target=_run_task, args=(task, sender, _is_service), daemon=True)
                 process.start()
                 sender.close()
                 running[receiver] = number, process
@@ -91,10 +91,14 @@ def run_tasks[T](
                     result, error = receiver.recv()
                 except EOFError, OSError:
                     process.join()
+                    advice = (
+                        _CUT_SHORT if _is_service else "If the memory was full, choose fewer --processes."
+                    )
                     raise ProcessKilled(
-                        f"A process was killed (exit status {process.exitcode}). If the memory was full, "
-                        "choose fewer --processes."
+                        f"A process was killed (exit status {process.exitcode}). {advice}"
                     ) from None
+                if _is_service and isinstance(error, MemoryError):
+                    raise ProcessKilled(_CUT_SHORT)
                 if error is not None:
                     raise error
                 if result is None:
@@ -106,12 +110,14 @@ def run_tasks[T](
         for _, process in running.values():
             process.terminate()
             process.join()
-        _runs.remove(id(running))
 
 
-def _run_task(task: Task[Any], results: Connection) -> None:
+def _run_task(task: Task[Any], results: Connection, is_limited: bool) -> None:
     logs.configure()
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # Ctrl-C reaches the first process, which ends this one
+    # At the container's limit the service would be killed, too.
+    if is_limited and (spare := spare_bytes()) is not None:
+        resource.setrlimit(resource.RLIMIT_DATA, (spare + 1, spare + 1))  # Linux ignores a limit of 0
     try:
         for result in task():
             results.send((result, None))

@@ -17,8 +17,6 @@ from garant.client.billing.portal import (
     OwnCreditRecord,
     OwnEntry,
 )
-from services.audit.explanations.quick_explanation import MODULES
-from services.audit.replay.worker_processes import prepare_processes
 from services.portal.customer_request import CustomerRequest
 from services.portal.pages.lists import After, read_list, read_settlements, read_with_account
 from services.portal.pages.month import read_own_month
@@ -30,7 +28,6 @@ ROUTES = APIRouter(prefix="/credits")
 
 @ROUTES.get("")
 def show_list(request: CustomerRequest, after: After = 0) -> Response:
-    prepare_processes(MODULES)  # for the credit that is opened next
     values = read_list(request, LIST_OWN_CREDITS, after)
     return request.render("credits.html", settlements=read_settlements(request, values["rows"]), **values)
 

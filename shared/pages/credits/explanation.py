@@ -13,16 +13,24 @@ from urllib.parse import quote
 import msgspec
 from msgspec import Struct
 
+from garant.client import STATUS, RequestRefused, ServiceAway
 from garant.client.billing.credits import CreditRecordResponse, LedgerEntryResponse
 from garant.client.billing.portal import OwnCreditRecord, OwnEntry
 from garant.client.status.account_month import AccountMonth
-from garant.client.status.explanations import OVER_LIMIT, Explanation, FeeLine
+from garant.client.status.explanations import (
+    GET_EXPLANATION,
+    GET_OWN_EXPLANATION,
+    OVER_LIMIT,
+    Explanation,
+    ExplanationProgress,
+    FeeLine,
+)
+from garant.client.tokens import TokenMissing
 from garant.events import Credit, TargetStateChanged
 from garant.events.billing import GoodwillRevision
 from garant.events.codec import decode_ledger_record
 from garant.money import format_amount
 from garant.terms import BUILT_IN, BUILT_IN_OUTAGE, BUILT_IN_UPTIME
-from services.audit.explanations.credit_explanations import CreditExplanations
 from shared.calendar import local_date
 from shared.figures.credit_calculation import calculation_steps, earned_amount, format_fraction, word_rate
 from shared.figures.late_wording import late_locale
@@ -30,12 +38,12 @@ from shared.locales.locale import Locale, read_translations
 from shared.locations.monitors import REPORTED_BY
 from shared.pages.context import PageContext
 from shared.pages.credits.timeline import draw_timeline
+from shared.security.tokens import PORTAL_TOKEN
 from shared.terms.credit_periods import period_length
 from shared.terms.wording.describe import word_promise
 from shared.terms.wording.locale import terms_locale
 
-_WAIT_S = 5.0
-"""How long a browser's poll waits for the next step of an explanation. The browser then polls again."""
+_TIMEOUT_S = 10.0
 
 
 class SumLine(Struct, frozen=True):
@@ -247,6 +255,19 @@ def _is_right_under_review(found: Explanation | None, read_month: _MonthReader) 
     return (right := rights.get(found.credit.subscription)) is not None and right.is_under_review
 
 
+def _fetch_explanation(event: Credit, for_portal: bool, after: int, wait: bool) -> ExplanationProgress:
+    """A refusal becomes the answer's `problem`. While the service is away, the page goes on polling."""
+    status = STATUS._replace(timeout_s=_TIMEOUT_S, token=PORTAL_TOKEN if for_portal else None)
+    query: dict[str, Any] = {"revision": event.revision, "after": after, "wait": wait}
+    try:
+        if for_portal:
+            return status.call(GET_OWN_EXPLANATION, event.account, event.credit, **query)
+        return status.call(GET_EXPLANATION, event.credit, account=event.account, **query)
+    except (RequestRefused, TokenMissing) as error:
+        is_done = not isinstance(error, ServiceAway)
+        return GET_EXPLANATION.read({"step": 0, "is_done": is_done, "problem": str(error)})
+
+
 def add_explanation(
     request: PageContext,
     record: CreditRecordResponse | OwnCreditRecord,
@@ -255,17 +276,16 @@ def add_explanation(
     may_wait: bool = False,
     read_month: _MonthReader = lambda _: None,
 ) -> dict[str, Any]:
-    """Returns the values for `explanation.html`. The explanation is computed in the background, in steps.
+    """Returns the values for `explanation.html`. The status service computes the explanation in steps.
     `may_wait` waits briefly for a step beyond `after`. `read_month` fetches the customer's month figures."""
-    event, wait_s = read_last_revision(record), _WAIT_S if may_wait else 0
+    event = read_last_revision(record)
     of_any_credit = {"record": record, "event": event, "settled": word_settlements(request, record)}
     if isinstance(event, GoodwillRevision):  # it has a reason, and nothing to replay
         texts = read_translations("shared.pages", "templates/goodwill", request.locale.language)
         request.locale = Locale(request.locale.language, request.locale.translations | texts)
         return of_any_credit | event.calculation
-    explanations: CreditExplanations = request.request.app.state.explanations
-    task = explanations.explain(record.credit, event.revision, after, wait_s, event.account)
-    found = task.found.explanation if task.found else None
+    task = _fetch_explanation(event, isinstance(record, OwnCreditRecord), after, may_wait)
+    found = task.explanation
     path = request.request.url.path
     if request.request.method == "POST":  # a form with errors is shown again, at a URL below the page's
         path = path.rpartition("/")[0]
@@ -286,8 +306,8 @@ def add_explanation(
         "reporters": _list_reporters(found) if found else [],
         "is_right_under_review": request.unless_away(lambda: _is_right_under_review(found, read_month)),
         "over_limit": OVER_LIMIT,
-        "evidence": task.found.evidence if task.found else [],
-        "timeline": task.found and draw_timeline(request, task.found),
+        "evidence": found.evidence if found else [],
+        "timeline": found and draw_timeline(request, found),
         "more": f"{path.removesuffix('/explanation')}/explanation?after={task.step}",
     }
 

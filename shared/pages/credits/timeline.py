@@ -14,7 +14,6 @@ from msgspec import Struct
 from garant.client.status.explanations import Explanation
 from garant.money import format_amount, round_half_up
 from garant.time import DAY, HOUR, SECOND
-from services.audit.explanations.quick_explanation import ExplainedCredit
 from shared.calendar import day_start, local_date, zone
 from shared.pages.context import PageContext
 
@@ -73,9 +72,8 @@ class _Scale(Struct, frozen=True):
         return Bar(x, round(self.x(end) - x, 3), state, title, label)
 
 
-def draw_timeline(request: PageContext, explained: ExplainedCredit) -> Timeline:
+def draw_timeline(request: PageContext, found: Explanation) -> Timeline:
     """Builds a credit's timeline. A shared link can be forwarded, so its page hides the targets' names."""
-    found = explained.explanation
     periods = found.target_periods
     start = min([found.starts_at, *(one.starts_at for one in periods)])
     end = max([found.ends_at, *(one.ends_at for one in periods)])
@@ -94,7 +92,7 @@ def draw_timeline(request: PageContext, explained: ExplainedCredit) -> Timeline:
         bars = [scale.bar(one.starts_at, one.ends_at, one.state) for one in own]
         rows.append(Row(name, "target", up + bars))
         rows += _stated_rows(scale, found, target)
-        rows += _location_rows(scale, explained, target)
+        rows += _location_rows(scale, found, target)
     if credited := list(_credited_days(scale, found)):
         rows.append(Row(request.locale.text("credited"), "credited", credited))
     return Timeline(rows, list(_marks(scale)))
@@ -112,17 +110,16 @@ def _stated_rows(scale: _Scale, found: Explanation, target: str) -> Iterator[Row
         yield Row(scale.request.locale.text("row_excluded"), "stated", bars)
 
 
-def _location_rows(scale: _Scale, explained: ExplainedCredit, target: str) -> Iterator[Row]:
+def _location_rows(scale: _Scale, found: Explanation, target: str) -> Iterator[Row]:
     """Yields a row for each location that probed the target. The rows are empty until the results are loaded,
     so that the layout does not jump. A month's timeline has no such rows."""
-    found = explained.explanation
-    if explained.locations is None and found.figures is None:
+    if found.locations is None and found.figures is None:
         own = [period for period in found.target_periods if period.target == target]
         for location in sorted({vote.location for period in own for vote in period.because}):
             yield Row(location, "location", [])
-    if explained.locations is None:
+    if found.locations is None:
         return
-    for one in explained.locations:
+    for one in found.locations:
         if one.target == target:
             bars = [scale.bar(span.starts_at, span.ends_at, span.outcome) for span in one.spans]
             yield Row(one.location, "location", bars)

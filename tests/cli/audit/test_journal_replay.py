@@ -86,8 +86,9 @@ def test_a_credit_is_explained_from_a_snapshot_first_and_proved_after_that(
     save_snapshot(installation)
     revisions = find_revisions(installation, credit)
     complete = explain_credit(revisions, replay_credit(installation, revisions))
-    *_, proved = (one.explanation for one in explain_progressively(installation, credit))
-    quick = next(explain_from_snapshot(installation, credit)).explanation
+    *_, proved = explain_progressively(installation, credit)
+    proved = replace(proved, evidence=(), locations=None)
+    quick = next(explain_from_snapshot(installation, credit))
     assert complete.replay_agrees
     assert replace(proved, target_periods=complete.target_periods) == complete
     assert quick == replace(proved, replay_agrees=None, replayed_entries=0, late_facts=())

@@ -148,7 +148,7 @@ def test_other_words_change_no_credit_and_hide_no_forgery(installation, publish:
         status, text = explain("stays")
         assert (status, "Only the digests of this credit differ" in text) == (0, True), text
     *_, shown = explain_progressively(ours.kafka, "stays/uptime/2026-11")
-    assert (shown.explanation.replay_agrees, len(shown.explanation.revisions)) == (True, 1)
+    assert (shown.replay_agrees, len(shown.revisions)) == (True, 1)
 
     forged = published_then("words")[-1].replace(b'"2500.00"', b'"2600.00"')
     where = publish(CREDITS, forged)

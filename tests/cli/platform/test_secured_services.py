@@ -305,7 +305,7 @@ def test_with_its_permissions_every_service_does_its_work_from_a_probe_result_to
     explained = run(secure.environment("auditor", prefix), "explain", name)
     assert "replay agrees" in explained.output
     *_, for_customer = explain_progressively(secure.settings("status", prefix), name)
-    assert for_customer.explanation.replay_agrees
+    assert for_customer.replay_agrees
     assert for_customer.evidence
     assert fetch_evidence(secure.settings("status", prefix), "A-1")
     archived = run(secure.environment("auditor", prefix), "archive", "write", str(tmp_path / "archive"))

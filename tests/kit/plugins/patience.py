@@ -19,9 +19,7 @@ import pytest
 from tests.kit.waiting import WITHIN_S
 
 _LIMITS = {
-    "services.portal.pages.evidence": ["_WAIT_S"],
-    "services.console.screens.credits.credit": ["_EVIDENCE_WAIT_S"],
-    "shared.pages.credits.explanation": ["_WAIT_S"],
+    "services.audit.explanations.credit_explanations": ["_WAIT_S"],
     "services.audit.what_if.api": ["_WAIT_S"],
     "services.console.staff.conditions": ["_WAIT_S"],
     "services.audit.reports.report": ["_REFRESH_S"],

@@ -108,7 +108,7 @@ def test_each_setting_that_a_provider_is_asked_for_is_named() -> None:
 def test_each_field_of_an_explanation_is_documented() -> None:
     table = section(ROOT / "docs/how-to/audit-a-credit.md", "The explanation as JSON")
     listed = re.findall(r"`(\w+)`", "".join(re.findall(r"^\|.*?\|", table, re.M)))
-    assert sorted(listed) == sorted([*Explanation.__struct_fields__, "evidence"])
+    assert sorted(listed) == sorted(Explanation.__struct_fields__)
 
 
 def test_each_monitor_is_documented_with_the_timestamps_of_its_template() -> None:

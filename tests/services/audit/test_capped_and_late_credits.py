@@ -190,7 +190,7 @@ def test_counted_time_is_no_gap(monkeypatch):
     story.record(counted("2026-11-01 00:00", "2026-11-30 00:00", 10, 1))
     opening().__enter__().read.return_value = story.projection, 0
     monkeypatch.setattr(monitoring_gaps, "open_histories", opening)
-    (gap,) = monitoring_gaps.find_gaps(None, "A-1", "S-1", (date(2026, 11, 1), date(2026, 12, 1)), 0)
+    [(gap,)] = monitoring_gaps.find_gaps(None, "A-1", "S-1", (date(2026, 11, 1), date(2026, 12, 1)), 0)
     assert gap.starts_at == instant("2026-11-30 00:00")
 
 

@@ -4,6 +4,7 @@ token opens, is tried against real services. A new route fails here until `PAGES
 import ast
 import base64
 import io
+import json
 import os
 import re
 from types import SimpleNamespace
@@ -17,6 +18,7 @@ from pypdf import PdfReader
 from cli.local.ports import free_port
 from garant import client as api_client
 from garant.client import BILLING, STATUS, SUPPORT, quote_path, send_request
+from garant.client.status.explanations import GET_EXPLANATION
 from garant.events import CreditAdjusted
 from garant.events.codec import encode
 from services.billing.credits.claims.store import list_claims
@@ -94,6 +96,7 @@ APIS = {
         "GET /incidents": "account",
         "GET /incidents/{incident}": "incident",
         "GET /evidence": "account",
+        "GET /explanations/{credit}": "credit",
     },
 }
 """The same for the services, below /portal/accounts/{account}."""
@@ -104,7 +107,13 @@ SIGN_IN_API = {
 }
 WIRED = {
     "billing": ["credit_review_routes", "portal_routes", "statements"],
-    "status": ["account_budget_routes", "account_routes", "own_incident_routes", "portal_evidence_routes"],
+    "status": [
+        "account_budget_routes",
+        "account_routes",
+        "own_incident_routes",
+        "portal_evidence_routes",
+        "portal_explanation_routes",
+    ],
     "support": ["portal_ticket_routes", "portal_work_routes", "sign_in_routes"],
 }
 """What the services pass to `add_portal_routes`; `portal_services` must do the same."""
@@ -329,7 +338,8 @@ def test_without_a_session_no_page_asks_a_service_about_an_account(ids, portal, 
 
 
 @pytest.mark.parametrize("service", APIS)
-def test_services_tell_the_portal_only_of_the_account_in_the_path(services, ids, service):
+def test_services_tell_the_portal_only_of_the_account_in_the_path(services, ids, topics, service):
+    publish_story(topics, services.story)
     for route, kind in APIS[service].items():
         for values in ids["A-1"][kind]:
             method, path = fill(route, values)
@@ -416,3 +426,16 @@ def test_a_credit_is_not_explained_with_that_of_another_account_that_used_the_sa
     explanation = f"/credits/{CLAIMABLE}/explanation?after=9"
     eventually(lambda: "hx-get" not in portal.get(explanation).text)
     assert "Verified" in portal.get(explanation).text, "the other account's revision was taken as the last"
+
+
+def test_an_explanation_for_the_portal_lacks_what_only_staff_see(services, topics):
+    publish_story(topics, services.story)
+    staff = STATUS.call(GET_EXPLANATION, CLAIMABLE)
+    own = ask("status", "GET", f"/portal/accounts/A-1/explanations/{CLAIMABLE}").json()["explanation"]
+    (correction,) = staff.explanation.corrections
+    assert own["replay_agrees"]
+    for text in (f'"{correction.author}"', correction.reason, "correction by"):
+        assert (text in json.dumps(staff), text in json.dumps(own)) == (True, False), text
+
+    unknown = ask("status", "GET", f"/portal/accounts/A-1/explanations/{FOREIGN}")
+    assert (unknown.status, unknown.json()) == (404, {"detail": "The credit cannot be explained."})

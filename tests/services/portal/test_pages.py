@@ -3,11 +3,13 @@
 import os
 import re
 from contextlib import contextmanager
+from unittest.mock import patch
 
 import pytest
 from msgspec.structs import replace
 from playwright.sync_api import expect
 from sqlalchemy import event
+from sqlalchemy.exc import OperationalError
 
 from garant.choices import LANGUAGES
 from garant.client import send_request
@@ -24,7 +26,7 @@ from tests.kit.waiting import eventually
 from tests.services.audit.kit.replicas import replica_of
 from tests.services.audit.kit.reported_story import strict_november
 from tests.services.billing.kit.basics import DEFAULT_LIMITS, RULES, credit
-from tests.services.console.kit.console import form_token, new_console, sign_in
+from tests.services.console.kit.console import CLOSED_PORT, form_token, new_console, sign_in
 from tests.services.console.kit.running import find_accessibility_problems
 from tests.services.console.kit.some_services import others_away
 from tests.services.portal.kit.pages import browsing, in_view, read, services, unexplained
@@ -278,9 +280,9 @@ def test_files_are_downloads_of_their_own_account_only(services):
     assert [other.get(path).status_code for path in (file, invoice)] == [404, 404]
 
 
-def test_another_accounts_credit_is_not_explained(services):
+def test_another_accounts_credit_is_not_explained(services, monkeypatch):
     portal = new_portal("A-1", clock=services.clock)
-    portal.app.state.explanations = None  # whatever touches it fails
+    monkeypatch.setattr("shared.pages.credits.explanation._fetch_explanation", None)  # calling it fails
 
     assert {portal.get(f"/credits/{FOREIGN}{part}").status_code for part in ("", "/explanation")} == {404}
 
@@ -410,19 +412,29 @@ def test_a_held_credit_can_be_claimed_but_is_not_promised(services, read):
 
 
 @pytest.mark.slow
-def test_portal_and_console_cannot_sign_and_warn_while_the_status_service_does_not(
-    services, topics, tmp_path
+def test_portal_and_console_warn_and_offer_an_unsigned_file_while_the_status_service_cannot_sign(
+    services, tmp_path
 ):
-    publish_story(topics, services.story)
     portal, console = new_portal("A-1", clock=services.clock), new_console(tmp_path, services.clock)
     sign_in(console)
     eventually(lambda: 'href="https://status.example/en/keys/"' in portal.get("/evidence").text)
     signed = verify(portal.get("/evidence/file").content, [services.signer.current_key().public_key()])
-    with serve_api(new_api("without evidence"), "status"):
-        portal.get("/evidence")
+    with patch.object(services.signer, "sign", side_effect=OperationalError("", (), OSError())):
         eventually(lambda: "is unsigned" in portal.get("/evidence", headers={"HX-Request": "true"}).text)
         address = f"/credits/{CLAIMABLE}/evidence?step="
         eventually(lambda: "Download unsigned file" in console.get(f"{address}waiting").text)
         for file in (portal.get("/evidence/file"), console.get(f"{address}unsigned")):
             assert file.content.splitlines()[-1] == signed.content.splitlines()[-1]  # no signature line
             assert "-unsigned.jsonl" in file.headers["Content-Disposition"]
+
+
+def test_the_pages_say_that_the_status_service_is_away_and_ask_again(services, tmp_path, monkeypatch):
+    portal, console = new_portal("A-1", clock=services.clock), new_console(tmp_path, services.clock)
+    sign_in(console)
+    monkeypatch.setenv("GARANT_STATUS_URL", f"http://127.0.0.1:{CLOSED_PORT}")
+    assert "can’t be prepared right now" in portal.get("/evidence").text
+    assert "garant evidence A-1" in console.get(f"/credits/{CLAIMABLE}/evidence").text
+    for client, names_the_cause in ((portal, False), (console, True)):
+        page = client.get(f"/credits/{CLAIMABLE}").text
+        assert all(text in page for text in ("details are currently unavailable", "explanation?after=0"))
+        assert ("GARANT_STATUS_URL" in page) == names_the_cause

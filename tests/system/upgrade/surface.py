@@ -32,7 +32,7 @@ Surface = dict[str, set[str]]
 Things = Iterator[tuple[str, Iterable[str]]]
 
 PACKAGES = ("cli", "garant", "services", "shared")
-PORTAL_ONLY = ("own_incident_routes", "portal_evidence_routes")
+PORTAL_ONLY = ("own_incident_routes", "portal_evidence_routes", "portal_explanation_routes")
 _NAMED_IN_TEXT = {
     "garant.client": "BILLING SUPPORT STATUS ServiceAway",
     "garant.client.fields": "Money MoneyText Time TimeText",

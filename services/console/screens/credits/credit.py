@@ -23,6 +23,7 @@ from garant.client.billing.credits import (
 )
 from garant.client.billing.transfers import LEFT_BEHIND, RETRY_TRANSFERS
 from garant.client.status.account_month import GET_ACCOUNT_MONTH, AccountMonth
+from garant.client.status.evidence import GET_EVIDENCE
 from garant.client.status.locations import LIST_UNCONFIRMED_OUTAGES
 from garant.money import format_amount, parse_amount
 from garant.time import parse_instant
@@ -32,7 +33,7 @@ from services.console.screens.credits.gaps import describe_gaps
 from services.console.screens.credits.screen import SCREEN, read_reason, release_credit
 from services.console.staff.request import RequestContext, StaffRequest
 from shared.calendar import day_start, local_date
-from shared.pages.credits.evidence_files import EvidenceFiles, evidence_download
+from shared.pages.credits.evidence_files import evidence_download, request_evidence
 from shared.pages.credits.explanation import (
     add_explanation,
     address_of,
@@ -42,8 +43,6 @@ from shared.pages.credits.explanation import (
 from shared.terms.credit_periods import limit_document_dates, period_dates
 from shared.user_input.dates import read_date
 from shared.web.refusals import ignore_refusal
-
-_EVIDENCE_WAIT_S = 5.0
 
 
 @SCREEN.get("/{credit:path}/explanation")
@@ -63,18 +62,18 @@ def _read_month(request: RequestContext, account: str, month: str) -> AccountMon
 
 
 @SCREEN.get("/{credit:path}/evidence")
-def download_evidence(request: StaffRequest, credit: str, step: str = "") -> Response:
+def download_evidence(request: StaffRequest, credit: str, step: str = "", since: int = 0) -> Response:
     """Downloads the replay file of the credit's customer. While the file is being made, shows a page that
-    reloads itself. Shows a warning before it serves an unsigned file."""
+    reloads itself. Shows a warning before it serves an unsigned file. `since` is the first request (ms)."""
     record = request.billing.call(GET_CREDIT, credit)
-    files: EvidenceFiles = request.request.app.state.evidence
-    version = credit, read_last_revision(record).revision
-    task = files.prepare(record.account, version, _EVIDENCE_WAIT_S, again=not step)
-    if task.evidence is not None and (step == "unsigned" or not task.why_unsigned):
-        return evidence_download(record.account, task.evidence, unsigned=bool(task.why_unsigned))
-    response = request.render("evidence.html", 503 if task.problem else 200, record=record, task=task)
+    since = since or request.now
+    task = request_evidence(request.status, GET_EVIDENCE, record.account, request.now - since, wait=True)
+    if task.evidence and (task.evidence.is_signed or step == "unsigned"):
+        return evidence_download(record.account, task.evidence)
+    status = 503 if task.problem else 200
+    response = request.render("evidence.html", status, record=record, task=task, since=since)
     if not (task.problem or task.evidence):
-        response.headers["Refresh"] = "0; url=?step=waiting"
+        response.headers["Refresh"] = f"0; url=?since={since}"
     return response
 
 

@@ -16,8 +16,6 @@ from garant.client.billing.credits import (
     BookedCreditResponse,
 )
 from garant.money import format_amount, parse_amount
-from services.audit.explanations.quick_explanation import MODULES
-from services.audit.replay.worker_processes import prepare_processes
 from services.console.screens.credits.claim import read_claim, send_claim
 from services.console.screens.credits.screen import SCREEN, read_reason
 from services.console.staff.paging import cut_page
@@ -36,7 +34,6 @@ def show(
     request: StaffRequest, status: str = "", q: str = "", account: str = "", before: int = 0
 ) -> Response:
     """The credits, the newest first: all, or those with one status."""
-    prepare_processes(MODULES)  # for the credit that is opened next
     statuses = tuple(request.billing.call(LIST_CREDIT_STATUSES))
     search, status = q.strip()[:200], status if status in statuses else ""
     # One outage may hold a credit of every customer, and all that are shown can be released together.

@@ -5,24 +5,23 @@ from __future__ import annotations
 from typing import Any, TypedDict
 from urllib.parse import urlencode
 
-from garant.client import quote_path
+from garant.client import RequestRefused, quote_path
 from garant.client.billing.credits import CreditResponse
+from garant.client.status.account_month import LIST_GAPS, MonitoringGap
 from garant.client.status.targets import GET_MEASURING
-from garant.errors import OperatorError
 from garant.time import format_instant
-from services.audit.figures.monitoring_gaps import find_gaps
 from services.console.staff.request import RequestContext
 from shared.calendar import local_date
-from shared.imports.outages.spans import ObservedSpan
 from shared.terms.credit_periods import period_dates
 
 _SHOWN_MOST = 20
+_TIMEOUT_S = 60.0
 
 
 class GapRow(TypedDict):
     """A monitoring gap, its target's status, and the URLs to correct the gap or change the subscription."""
 
-    span: ObservedSpan
+    span: MonitoringGap
     status: str
     correct: str
     change: str
@@ -31,10 +30,12 @@ class GapRow(TypedDict):
 def describe_gaps(request: RequestContext, credit: CreditResponse) -> dict[str, Any]:
     """Returns the values for `gaps.html`. `gaps` has the longest gaps, and `more` counts the rest. If the
     gaps cannot be read, there is only `problem`, the error message."""
-    kafka, dates = request.request.app.state.kafka, period_dates(credit.period)
+    if (dates := period_dates(credit.period)) is None:
+        return {"gaps": [], "more": 0}
     try:
-        gaps = find_gaps(kafka, credit.account, credit.subscription, dates, request.now) if dates else []
-    except OperatorError as error:
+        ids = credit.account, credit.subscription
+        gaps = request.status.call(LIST_GAPS, *ids, since=dates[0], until=dates[1], timeout_s=_TIMEOUT_S)
+    except RequestRefused as error:
         return {"problem": str(error)}
     shown = gaps[:_SHOWN_MOST]
     measuring = (
@@ -46,7 +47,7 @@ def describe_gaps(request: RequestContext, credit: CreditResponse) -> dict[str, 
     return {"gaps": rows, "more": len(gaps) - len(shown)}
 
 
-def _describe(request: RequestContext, subscription: str, gap: ObservedSpan, status: str) -> GapRow:
+def _describe(request: RequestContext, subscription: str, gap: MonitoringGap, status: str) -> GapRow:
     times = urlencode({"start": format_instant(gap.starts_at), "end": format_instant(gap.ends_at)})
     day = local_date(gap.starts_at, request.zone)
     return {

@@ -10,7 +10,6 @@ import pytest
 from garant.choices import LANGUAGES
 from garant.events import ClockAdvanced, DowntimeCorrected
 from garant.time import HOUR, Instant, parse_instant
-from services.audit.explanations import credit_explanations
 from services.audit.explanations.quick_explanation import explain_from_snapshot
 from services.sla.checkpoints.writer import update_checkpoints
 from tests.services.audit.kit.example_journal import OUTAGE, UPTIME, credits, journal, october_with_outages
@@ -51,18 +50,8 @@ def test_the_command_has_the_present_figures_and_proves_the_revision(topics, che
 
 def test_the_page_has_the_present_figures_and_names_the_earlier_ones(topics):
     record(topics, RECORDS)
-    found = next(explain_from_snapshot(topics, UPTIME)).explanation
+    found = next(explain_from_snapshot(topics, UPTIME))
     assert found.corrections == (CORRECTION,)
     page = page_of(found)
     assert page.index("95.838") < page.index("Uptime was 95.302")
     assert all("302" in page_of(found, language) for language in LANGUAGES)
-
-
-def test_an_explanation_is_not_kept_for_long(monkeypatch):
-    answers, now = iter(["before", "after"]), [100.0]
-    monkeypatch.setattr(credit_explanations, "explain_progressively", lambda *_: [next(answers)])
-    monkeypatch.setattr(credit_explanations, "monotonic", lambda: now[0])
-    explanations = credit_explanations.CreditExplanations(None)
-    for later, found in ((0, "before"), (15, "before"), (1, "after")):
-        now[0] += later
-        assert explanations.explain(UPTIME, 1, after=1, wait_s=30).found == found

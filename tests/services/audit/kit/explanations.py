@@ -6,8 +6,7 @@ import io
 import json
 from decimal import Decimal
 from functools import partial
-from types import SimpleNamespace
-from unittest.mock import MagicMock
+from unittest.mock import MagicMock, patch
 
 from markupsafe import Markup
 from msgspec.structs import replace
@@ -15,12 +14,13 @@ from rich.console import Console
 
 from cli.audit.explanation_page import print_explanation
 from garant.client.billing.credits import GET_CREDIT
+from garant.client.status.explanations import GET_EXPLANATION
 from garant.events import UsageCharged, terms_event
 from garant.events.codec import decode_entry_with_event, encode
 from garant.money import parse_amount
 from garant.terms import BUILT_IN, Cap, Claim, CreditTerms, Exact, Tier, Tiers
 from garant.time import HOUR, format_instant
-from services.audit.explanations.quick_explanation import ExplainedCredit
+from services.audit.explanations.api import _hide_staff_details
 from shared.pages.context import PageContext
 from shared.pages.credits.explanation import add_explanation
 from shared.pages.renderer import Renderer, render_page
@@ -38,6 +38,8 @@ def explain(story, credit=MONTH):
     found = explanation([(format_instant(one.recorded_at), one.event) for one in entries], credit)
     print_explanation(Console(file=(out := io.StringIO()), width=300), found, [])
     assert found.replay_agrees
+    received = GET_EXPLANATION.read({"explanation": json.loads(encode(found))}).explanation
+    assert (encode(received), received.terms) == (encode(found), found.terms), "a client reads it differently"
     return found, " ".join(out.getvalue().split())
 
 
@@ -51,11 +53,12 @@ def page_of(found, language="en", is_signed_in=True):
         is_signed_in=is_signed_in,
     )
     request.name_credit = partial(PageContext.name_credit, request)
-    task = SimpleNamespace(found=ExplainedCredit(found, [], ()), step=1, is_done=True, problem=None)
-    request.request.app.state.explanations.explain.return_value = task
+    shown = {"explanation": _hide_staff_details(found), "step": 1, "is_done": True, "problem": ""}
+    answer = GET_EXPLANATION.read(json.loads(encode(shown)))
     booked = {"credit": found.credit.credit, "event": json.loads(encode(found.credit))}
     booked |= {"entries": [], "granted": "1.00"}
-    values = add_explanation(request, GET_CREDIT.read(booked)) | {"person": None}
+    with patch("shared.pages.credits.explanation._fetch_explanation", return_value=answer):
+        values = add_explanation(request, GET_CREDIT.read(booked)) | {"person": None}
     return Markup(render_page("credits/explanation.html", request, values).replace("<", " <")).striptags()  # noqa: S704
 
 

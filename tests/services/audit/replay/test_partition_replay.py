@@ -3,16 +3,19 @@
 from __future__ import annotations
 
 import io
+import multiprocessing
 import os
 import signal
 import subprocess
 import sys
+import warnings
 from collections.abc import Iterator
 from functools import partial
 
 import pytest
 
 from cli.audit.replay import PartitionOutput
+from services.audit.replay import worker_processes
 from services.audit.replay.partition_replay import replay_partitions
 from services.audit.replay.worker_processes import ProcessKilled, run_tasks
 from services.sla.projections.engine.sla_projection import JournalCorrupted
@@ -92,14 +95,30 @@ def _kill_process(number: int) -> Iterator[int]:
 
 
 @pytest.mark.slow
-def test_idle_helper_processes_end_and_come_back_for_the_next_task() -> None:
+def test_only_the_workers_of_a_service_have_a_lower_priority() -> None:
     script = """
-import functools, psutil, time
-from services.sla.audit import worker_processes
-worker_processes._IDLE_S = 0.01
-for _ in range(2):
-    assert list(worker_processes.run_tasks([functools.partial(iter, [7])], 2, ())) == [(0, 7), (0, None)]
-    while psutil.Process().children():
-        time.sleep(0.01)
+import functools, os, sys
+from services.audit.replay.worker_processes import prepare_service_workers, run_tasks
+if sys.argv[1:]:
+    prepare_service_workers()
+print(list(run_tasks([functools.partial(map, os.nice, [0])], 1 if sys.argv[1:] else 2))[0][1], os.nice(0))
 """
-    subprocess.run([sys.executable, "-c", script], check=True, timeout=120)
+    own = os.nice(0)
+    for arguments, of_worker in (([], own), (["service"], min(own + 10, 19))):
+        printed = subprocess.check_output([sys.executable, "-c", script, *arguments], timeout=120)
+        assert [*map(int, printed.split())] == [of_worker, own]
+
+
+def _allocate() -> Iterator[int]:
+    yield len(bytearray(2**30))
+
+
+def test_a_worker_of_a_service_gets_only_the_memory_that_the_container_has_left(monkeypatch) -> None:
+    monkeypatch.setattr(worker_processes, "spare_bytes", lambda: 2**29)
+    monkeypatch.setattr(worker_processes, "_start_fork_server", lambda _: multiprocessing.get_context("fork"))
+    monkeypatch.setattr(worker_processes, "_is_service", True)
+    with (
+        warnings.catch_warnings(action="ignore"),
+        pytest.raises(ProcessKilled, match="Check its memory limit"),
+    ):
+        list(run_tasks([_allocate]))  # only a forked worker has the made-up limit

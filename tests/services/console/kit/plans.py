@@ -9,6 +9,7 @@ from services.billing.api import build_api
 from tests.cli.kit.commands import TOKEN, serve_api
 from tests.kit.databases import SetClock
 from tests.services.audit.kit.previews import add_previews
+from tests.services.audit.kit.routes import add_gap_routes
 from tests.services.billing.kit.basics import RULES, Billing, billing_database
 from tests.services.console.kit.console import answer_batches, form_token, new_console, sign_in
 
@@ -29,6 +30,7 @@ def billing(tmp_path, clean_environment, request):
     others = answer_batches(FastAPI())
     if "topics" in request.fixturenames:
         add_previews(others, request.getfixturevalue("topics"))
+        add_gap_routes(others, request.getfixturevalue("topics"), clock)
     others.get("/{path:path}")(lambda path: {} if path == "measuring" else [])
     with (
         billing_database("sqlite", tmp_path) as engine,

@@ -22,7 +22,6 @@ from garant.client.billing.customers import Customer
 from garant.events.codec import decode_entry_with_event
 from garant.terms import BUILT_IN, BUILT_IN_UPTIME, Claim, CreditTerms, Plan
 from services.audit.budgets.api import account_budget_routes
-from services.audit.evidence.api import portal_evidence_routes
 from services.audit.evidence.replay_file import make_evidence
 from services.audit.figures.api import account_routes
 from services.billing.api import build_api as build_billing
@@ -49,6 +48,7 @@ from tests.kit.databases import SetClock, migrated_database
 from tests.kit.ordered_producer import ordered_producer
 from tests.services.audit.kit.evidence import Entries
 from tests.services.audit.kit.replicas import replica_of
+from tests.services.audit.kit.routes import add_evidence_routes, add_explanation_routes
 from tests.services.billing.kit.basics import Billing, billing_database
 from tests.services.billing.kit.seller import rules_with_seller
 from tests.services.console.kit.console import answer_batches
@@ -202,10 +202,9 @@ def portal_services(folder, target_names=None, story=None, **support_settings):
         add_portal_routes(apis["status"], months, account_budget_routes(replica, clock))
         page, written = add_incidents(apis["status"], story, replica, clock, folder)
         signer = Signer(stack.enter_context(migrated_database("sqlite", folder, STATUS_DATABASE)), clock)
-        builder = SimpleNamespace(get=lambda account, _: make_evidence(Entries(story.entries), account))
-        add_portal_routes(
-            apis["status"], portal_evidence_routes(builder, signer.sign, "https://status.example")
-        )
+        builder = SimpleNamespace(get=lambda account, *_: make_evidence(Entries(story.entries), account))
+        add_evidence_routes(apis["status"], builder, lambda content: signer.sign(content))
+        add_explanation_routes(apis["status"])
         apis["status"].include_router(months)  # for billing's statements
         apis["status"].add_api_route("/measuring", lambda: {})  # these two are for the console
         apis["status"].add_api_route("/targets", lambda: [])

@@ -327,5 +327,5 @@ def test_the_service_gives_an_existing_history_its_checkpoints(topics, monkeypat
 
     asyncio.run(keep())
     assert to_save == {0}
-    first = next(explain_progressively(topics, OUTAGE)).explanation
+    first = next(explain_progressively(topics, OUTAGE))
     assert (first.replay_agrees, first.checkpoints, first.replayed_entries) == (True, (1_000,), 204)

@@ -7,7 +7,7 @@ import signal
 import subprocess
 import sys
 from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 
 import httpx2 as httpx
@@ -51,7 +51,14 @@ def public_process(home: Path, origin: int, port: int, health: int, *more: str) 
 def children(page: StatusPage) -> list[int]:
     assert page.process is not None
     parent = page.process.pid
-    return [int(pid) for pid in Path(f"/proc/{parent}/task/{parent}/children").read_text().split()]
+    pids = Path(f"/proc/{parent}/task/{parent}/children").read_text().split()
+    return [int(pid) for pid in pids if not _is_for_replays(pid)]
+
+
+def _is_for_replays(pid: str) -> bool:
+    with suppress(OSError):  # it has just ended
+        return "from multiprocessing" in Path(f"/proc/{pid}/cmdline").read_text()
+    return False
 
 
 def test_one_command_serves_the_public_from_a_child_without_its_secrets(

@@ -2,11 +2,11 @@
 
 import json
 import os
-import resource
 import sqlite3
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from threading import Event
+from unittest.mock import Mock
 
 import pytest
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
@@ -20,6 +20,7 @@ from garant.client.status.evidence import GET_OWN_EVIDENCE, wait_for_evidence
 from garant.errors import Conflict, OperatorError, Unavailable
 from garant.events import ClockAdvanced
 from services.audit.evidence import builder
+from services.audit.replay.worker_processes import ProcessKilled
 from services.status.page.signing_keys.key_records import read_keys
 from services.status.page.signing_keys.signer import Signer, list_public_keys
 from services.status.tables import signing_keys
@@ -102,7 +103,7 @@ def test_a_file_is_reused_until_the_journal_grows(monkeypatch):
     story, may_finish = write_story(), Event()
     replica = replica_of(story)
     files = builder.EvidenceBuilder(None, replica)
-    monkeypatch.setattr(builder, "run_tasks", lambda *_: may_finish.wait(60) and [(0, object()), (0, None)])
+    monkeypatch.setattr(builder, "fetch_evidence", lambda *_: may_finish.wait(60) and object())
     monkeypatch.setattr(builder, "_WAIT_S", 0.01)
 
     def get_after(event, waited_s=0):
@@ -120,17 +121,8 @@ def test_a_file_is_reused_until_the_journal_grows(monkeypatch):
     assert get_after(started("S-8", "B-1", starts_on="2027-01-01")) is not second
 
 
-def test_a_build_gets_only_the_memory_that_the_container_has_left(monkeypatch):
-    def run_out(_journal, _account):
-        assert limits[resource.RLIMIT_DATA] == (1, 1)
-        raise MemoryError
-
-    limits = {}
-    monkeypatch.setattr(resource, "setrlimit", limits.__setitem__)
-    monkeypatch.setattr(builder, "spare_bytes", lambda: 0)
-    monkeypatch.setattr(builder, "run_tasks", lambda tasks, *_: tasks[0]())
-    monkeypatch.setattr(builder, "KafkaJournal", str)
-    monkeypatch.setattr(builder, "make_evidence", run_out)
+def test_a_build_that_was_cut_short_says_why(monkeypatch):
+    monkeypatch.setattr(builder, "fetch_evidence", Mock(side_effect=ProcessKilled("Check its memory limit.")))
     with pytest.raises(Unavailable, match="memory limit"):
         builder.EvidenceBuilder(None, replica_of(write_story())).get("A-1")
 
@@ -169,7 +161,7 @@ def test_the_keys_on_the_page_check_a_file_after_a_replacement_and_a_lost_databa
     garant("evidence", "keys", "replace")
     portal = STATUS._replace(token=PORTAL_TOKEN)
     answer = wait_for_evidence(portal, GET_OWN_EVIDENCE, "A-1")
-    assert set(answer) == {"content", "through", "status_page"}
+    assert set(answer) == {"content", "through", "status_page", "is_signed"}
     assert verify(answer.content.encode(), keys_on_page(2)[:1]).content == first.content
     with pytest.raises(OperatorError, match="log says why"):
         wait_for_evidence(portal, GET_OWN_EVIDENCE, "A-9")

@@ -1,0 +1,75 @@
+"""A script asks the status service for an explanation."""
+
+import json
+from concurrent.futures import ThreadPoolExecutor
+from threading import Event, Semaphore
+
+import pytest
+from fastapi.testclient import TestClient
+
+from garant.client import STATUS, RequestRefused
+from garant.client.status.explanations import GET_EXPLANATION
+from garant.errors import OperatorError
+from services.audit.explanations import credit_explanations
+from services.audit.explanations.credit_explanations import CreditExplanations
+from shared.web.api import new_api
+from tests.cli.kit.commands import serve_api
+from tests.kit.waiting import WITHIN_S
+from tests.services.audit.kit.example_journal import OUTAGE, UPTIME, journal, october_with_outages
+from tests.services.audit.kit.routes import add_explanation_routes
+from tests.services.sla.kit.checkpoints import garant, record
+
+
+def test_a_script_gets_what_the_command_prints(topics):
+    record(topics, journal(october_with_outages()))
+    with serve_api(add_explanation_routes(new_api("status")), "status"):
+        for credit in (UPTIME, OUTAGE):
+            while not (answer := STATUS.call(GET_EXPLANATION, credit)).is_done:
+                pass
+            printed = json.loads(garant("explain", credit, "--json")[1])
+            remarks = {"locations": None, "replay_notes": []}
+            assert answer["explanation"] | remarks == printed | remarks
+            assert (answer.explanation.credit.credit, answer.explanation.replay_agrees) == (credit, True)
+        with pytest.raises(RequestRefused, match="Did you mean") as refusal:
+            STATUS.call(GET_EXPLANATION, "S-1/uptime/2020-01")
+    assert refusal.value.status == 404
+
+
+def test_an_explanation_is_not_kept_for_long_or_for_a_new_revision(monkeypatch):
+    answers, now = iter(["before", "after", "revised"]), [100.0]
+    monkeypatch.setattr(credit_explanations, "explain_progressively", lambda *_: [next(answers)])
+    for module in ("services.audit.explanations.credit_explanations", "shared.runtime.background_tasks"):
+        monkeypatch.setattr(f"{module}.monotonic", lambda: now[0])
+    explanations = CreditExplanations(None)
+    for later, revision, found in ((0, 1, "before"), (15, 1, "before"), (1, 1, "after"), (0, 2, "revised")):
+        now[0] += later
+        assert explanations.explain(UPTIME, None, revision, None, True).found == found
+
+
+def test_a_poll_learns_of_a_failure_that_it_missed_and_a_reload_tries_again(monkeypatch):
+    tries = []
+
+    def fail(*_):
+        tries.append(1)
+        raise OperatorError(f"try {len(tries)}")
+
+    monkeypatch.setattr(credit_explanations, "explain_progressively", fail)
+    explanations = CreditExplanations(None)
+    assert [explanations.explain(UPTIME, None, 1, 0, True).problem for _ in range(2)] == ["try 1", "try 1"]
+    explanations.explain(UPTIME, None, 1, 0, False)
+    assert explanations.explain(UPTIME, None, 1, 0, True).problem == "try 2"
+
+
+def test_waiting_requests_leave_threads_for_the_other_routes(monkeypatch):
+    may_end, arrived, explanations = Event(), Semaphore(0), CreditExplanations(None)
+    monkeypatch.setattr(credit_explanations, "explain_progressively", lambda *_: may_end.wait(WITHIN_S) * [])
+    explain = explanations.explain
+    explanations.explain = lambda *arguments: arrived.release() or explain(*arguments)
+    api = add_explanation_routes(new_api("status"), explanations)
+    api.get("/other")(lambda: "free")
+    with TestClient(api) as http, ThreadPoolExecutor(50) as pool:
+        waiting = [pool.submit(http.get, f"/explanations/{UPTIME}") for _ in range(50)]
+        assert all(arrived.acquire(timeout=WITHIN_S) for _ in waiting)
+        assert (http.get("/other").json(), any(one.done() for one in waiting)) == ("free", False)
+        may_end.set()
+        assert all(one.result().json()["is_done"] for one in waiting)
