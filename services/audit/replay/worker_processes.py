@@ -27,7 +27,8 @@ _SERVICE_MODULES = (
     *("services.audit.previews.credit_preview", "services.audit.what_if.terms_comparison"),
     "services.audit.figures.monitoring_gaps",
 )
-_NICE = 10
+_NICE = 5
+"""A worker then gets a third of the processor time of a busy service: somebody is waiting for it, too."""
 _CUT_SHORT = "The status service's replay was cut short. Check its memory limit."
 _is_service = False
 

@@ -10,25 +10,29 @@ from fastapi.testclient import TestClient
 from garant.client import STATUS, RequestRefused
 from garant.client.status.explanations import GET_EXPLANATION
 from garant.errors import OperatorError
+from garant.events import ClockAdvanced
 from services.audit.explanations import credit_explanations
 from services.audit.explanations.credit_explanations import CreditExplanations
+from services.sla.checkpoints.writer import update_checkpoints
 from shared.web.api import new_api
 from tests.cli.kit.commands import serve_api
 from tests.kit.waiting import WITHIN_S
 from tests.services.audit.kit.example_journal import OUTAGE, UPTIME, journal, october_with_outages
 from tests.services.audit.kit.routes import add_explanation_routes
-from tests.services.sla.kit.checkpoints import garant, record
+from tests.services.sla.kit.checkpoints import garant, record, short_intervals
+
+__all__ = ["short_intervals"]
 
 
 def test_a_script_gets_what_the_command_prints(topics):
-    record(topics, journal(october_with_outages()))
+    record(topics, journal([*october_with_outages(), *[("2026-11-05T08:00:00.000Z", ClockAdvanced())] * 25]))
+    update_checkpoints(topics, 0)
     with serve_api(add_explanation_routes(new_api("status")), "status"):
         for credit in (UPTIME, OUTAGE):
             while not (answer := STATUS.call(GET_EXPLANATION, credit)).is_done:
                 pass
             printed = json.loads(garant("explain", credit, "--json")[1])
-            remarks = {"locations": None, "replay_notes": []}
-            assert answer["explanation"] | remarks == printed | remarks
+            assert answer["explanation"] | {"locations": None} == printed
             assert (answer.explanation.credit.credit, answer.explanation.replay_agrees) == (credit, True)
         with pytest.raises(RequestRefused, match="Did you mean") as refusal:
             STATUS.call(GET_EXPLANATION, "S-1/uptime/2020-01")

@@ -104,7 +104,7 @@ if sys.argv[1:]:
 print(list(run_tasks([functools.partial(map, os.nice, [0])], 1 if sys.argv[1:] else 2))[0][1], os.nice(0))
 """
     own = os.nice(0)
-    for arguments, of_worker in (([], own), (["service"], min(own + 10, 19))):
+    for arguments, of_worker in (([], own), (["service"], min(own + 5, 19))):
         printed = subprocess.check_output([sys.executable, "-c", script, *arguments], timeout=120)
         assert [*map(int, printed.split())] == [of_worker, own]
 
