@@ -28,8 +28,9 @@ _SERVICE_MODULES = (
     "services.audit.figures.monitoring_gaps",
 )
 _NICE = 5
-"""A worker then gets a third of the processor time of a busy service: somebody is waiting for it, too."""
+"""On a busy core a worker gets a third of the service's time, and not less, because a person waits for it."""
 _CUT_SHORT = "The status service's replay was cut short. Check its memory limit."
+_FEWER_PROCESSES = "If the memory was full, choose fewer --processes."
 _is_service = False
 
 
@@ -92,12 +93,9 @@ def run_tasks[T](
                     result, error = receiver.recv()
                 except EOFError, OSError:
                     process.join()
-                    advice = (
-                        _CUT_SHORT if _is_service else "If the memory was full, choose fewer --processes."
-                    )
-                    raise ProcessKilled(
-                        f"A process was killed (exit status {process.exitcode}). {advice}"
-                    ) from None
+                    advice = _CUT_SHORT if _is_service else _FEWER_PROCESSES
+                    status = process.exitcode
+                    raise ProcessKilled(f"A process was killed (exit status {status}). {advice}") from None
                 if _is_service and isinstance(error, MemoryError):
                     raise ProcessKilled(_CUT_SHORT)
                 if error is not None:

@@ -33,7 +33,7 @@ def build_api(service):
     """With the routes that the service's process adds."""
     api = APIS[service](MagicMock())
     for name, build in find_added_routes(service).items():
-        routes = build(*(MagicMock() for _ in inspect.signature(build).parameters))
+        routes = build(*(MagicMock() for _ in inspect.getfullargspec(build).args))
         own = PORTAL_PREFIX if name in PORTAL_ONLY else ""
         for prefix in ("", PORTAL_PREFIX) if name in ALSO_FOR_PORTAL else (own,):
             api.include_router(routes, prefix=prefix)

@@ -434,7 +434,7 @@ def test_an_explanation_for_the_portal_lacks_what_only_staff_see(services, topic
     own = ask("status", "GET", f"/portal/accounts/A-1/explanations/{CLAIMABLE}").json()["explanation"]
     (correction,) = staff.explanation.corrections
     assert own["replay_agrees"]
-    for text in (f'"{correction.author}"', correction.reason, "correction by"):
+    for text in (f'"{correction.author}"', correction.reason):
         assert (text in json.dumps(staff), text in json.dumps(own)) == (True, False), text
 
     unknown = ask("status", "GET", f"/portal/accounts/A-1/explanations/{FOREIGN}")

@@ -1,38 +1,47 @@
 """A script asks the status service for an explanation."""
 
 import json
+import re
 from concurrent.futures import ThreadPoolExecutor
 from threading import Event, Semaphore
 
 import pytest
 from fastapi.testclient import TestClient
+from msgspec.structs import replace
 
 from garant.client import STATUS, RequestRefused
-from garant.client.status.explanations import GET_EXPLANATION
+from garant.client.status.explanations import GET_EXPLANATION, ConfirmedChange
 from garant.errors import OperatorError
-from garant.events import ClockAdvanced
+from garant.events import DowntimeCorrected, DowntimeExcluded, MaintenanceAnnounced
+from garant.time import HOUR, Instant, parse_instant
 from services.audit.explanations import credit_explanations
 from services.audit.explanations.credit_explanations import CreditExplanations
-from services.sla.checkpoints.writer import update_checkpoints
 from shared.web.api import new_api
 from tests.cli.kit.commands import serve_api
 from tests.kit.waiting import WITHIN_S
-from tests.services.audit.kit.example_journal import OUTAGE, UPTIME, journal, october_with_outages
+from tests.services.audit.kit.example_journal import (
+    OUTAGE,
+    UPTIME,
+    explanation,
+    journal,
+    october_with_outages,
+)
 from tests.services.audit.kit.routes import add_explanation_routes
-from tests.services.sla.kit.checkpoints import garant, record, short_intervals
-
-__all__ = ["short_intervals"]
+from tests.services.sla.kit.checkpoints import garant, record
 
 
 def test_a_script_gets_what_the_command_prints(topics):
-    record(topics, journal([*october_with_outages(), *[("2026-11-05T08:00:00.000Z", ClockAdvanced())] * 25]))
-    update_checkpoints(topics, 0)
+    record(topics, journal(october_with_outages()))
     with serve_api(add_explanation_routes(new_api("status")), "status"):
         for credit in (UPTIME, OUTAGE):
             while not (answer := STATUS.call(GET_EXPLANATION, credit)).is_done:
                 pass
             printed = json.loads(garant("explain", credit, "--json")[1])
-            assert answer["explanation"] | {"locations": None} == printed
+            # Without checkpoints the route starts from a snapshot, which knows how an outage's target went
+            # on.
+            differing = {name for name, value in answer["explanation"].items() if value != printed[name]}
+            assert differing <= {"locations", "replay_notes", "target_periods"}
+            assert list(answer["explanation"]) == list(printed)
             assert (answer.explanation.credit.credit, answer.explanation.replay_agrees) == (credit, True)
         with pytest.raises(RequestRefused, match="Did you mean") as refusal:
             STATUS.call(GET_EXPLANATION, "S-1/uptime/2020-01")
@@ -77,3 +86,28 @@ def test_waiting_requests_leave_threads_for_the_other_routes(monkeypatch):
         assert (http.get("/other").json(), any(one.done() for one in waiting)) == ("free", False)
         may_end.set()
         assert all(one.result().json()["is_done"] for one in waiting)
+
+
+def test_the_portal_gets_no_author_internal_reason_or_probe_result(monkeypatch):
+    at = "2026-10-13T00:00:00.000Z"
+    start, end = (parse_instant(f"2026-10-{when}:00:00.000Z") for when in ("11T06", "13T00"))
+    later = (
+        DowntimeExcluded("secret-id", "shop", start, Instant(start + HOUR), "Flood", "secret-excluder", end),
+        MaintenanceAnnounced("shop", "secret-work", start, Instant(start + HOUR), end),
+        DowntimeCorrected("shop", start, end, "down", "secret-reason", "secret-corrector", end),
+    )
+    found = explanation([*october_with_outages()[:4], *((at, event) for event in later)])
+    found = replace(found, replay_notes=("secret-note",), newer_python="secret-python")
+    found = replace(found, evidence=(ConfirmedChange("shop", "down", start, end, (), (), "secret-probe"),))
+
+    def explain(*_):
+        yield found
+        raise OperatorError("secret-problem")
+
+    monkeypatch.setattr(credit_explanations, "explain_progressively", explain)
+    monkeypatch.setenv("GARANT_PORTAL_TOKEN", token := "p" * 40)
+    http = TestClient(add_explanation_routes(new_api("status")), headers={"Authorization": f"Bearer {token}"})
+    own, staff = (http.get(f"{path}/explanations/{OUTAGE}").text for path in ("/portal/accounts/A-1", ""))
+    hidden = r"secret-\w+|refused|tcp:443|probe\.results"
+    assert (len(set(re.findall(hidden, staff))), re.findall(hidden, own)) == (12, [])
+    assert GET_EXPLANATION.read(json.loads(own)).explanation.exclusions[0].cause == "Flood"
