@@ -1,6 +1,6 @@
 """The console's web application: pages for staff on top of the other services' HTTP APIs. It stores nothing.
 
-If Kafka or a service is unreachable, the page leaves out that data and says so.
+If a service is unreachable, the page leaves out that data and says so.
 """
 
 from __future__ import annotations
@@ -42,7 +42,6 @@ from shared.runtime.background_tasks import BackgroundTasks
 from shared.runtime.metrics import register_process_metrics
 from shared.security.tokens import service_token
 from shared.service import health
-from shared.settings import KafkaSettings
 from shared.user_input.sheets.tables import MAX_TABLE_BYTES
 from shared.web.api import add_health
 
@@ -55,19 +54,17 @@ _IMPORT_BYTES = MAX_TABLE_BYTES + 100_000
 """The size limit of an import request: the largest table, plus the other fields of its form."""
 
 
-async def serve(settings: ConsoleSettings, kafka: KafkaSettings, home: Path) -> None:
+async def serve(settings: ConsoleSettings, home: Path) -> None:
     """Serves the console until SIGTERM or SIGINT. Raises SignInMissing and PortTaken."""
     settings.check_sign_in()
     health.check_port(settings.host, settings.port, "GARANT_CONSOLE_PORT")
     larger = {"/tickets/(new|[^/]+/(reply|notes))": _REPLY_BYTES, "/.+/import": _IMPORT_BYTES}
     larger["/settings"] = _REPLY_BYTES  # so that the form itself can refuse a large logo
-    app = build_app(settings, kafka, home)
+    app = build_app(settings, home)
     await health.serve(app, settings.host, settings.port, larger)
 
 
-def build_app(
-    settings: ConsoleSettings, kafka: KafkaSettings, home: Path, clock: Clock = wall_clock
-) -> FastAPI:
+def build_app(settings: ConsoleSettings, home: Path, clock: Clock = wall_clock) -> FastAPI:
     """Builds the console's application, including the background task that sends live updates to browsers."""
     key = service_token(SESSION_KEY, settings.session_key, home)
     issuer = "email" if settings.email_sign_in else settings.oidc_issuer
@@ -87,7 +84,6 @@ def build_app(
     checks = [Depends(email_sign_in.check_at_support)] if settings.email_sign_in else []
     app = FastAPI(title="Garant console", openapi_url=None, lifespan=lifespan, dependencies=checks)
     app.state.console, app.state.live = console, live
-    app.state.kafka = kafka
     app.state.outage_imports = BackgroundTasks("import", keep=100, at_a_time=1)
     registry = CollectorRegistry()
     register_process_metrics(registry, "console")

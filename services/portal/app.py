@@ -28,21 +28,18 @@ from shared.pages.preparing import show_preparation
 from shared.runtime.metrics import register_process_metrics
 from shared.security.tokens import PORTAL_TOKEN, service_token
 from shared.service import health
-from shared.settings import KafkaSettings
 from shared.web.api import add_health
 
 log = structlog.get_logger()
 
 
-async def serve(settings: PortalSettings, kafka: KafkaSettings, home: Path) -> None:
+async def serve(settings: PortalSettings, home: Path) -> None:
     """Serves the portal until SIGTERM or SIGINT. Raises PortTaken and TokenMissing."""
     health.check_port(settings.host, settings.port, "GARANT_PORTAL_PORT")
-    await health.serve(build_app(settings, kafka, home), settings.host, settings.port)
+    await health.serve(build_app(settings, home), settings.host, settings.port)
 
 
-def build_app(
-    settings: PortalSettings, kafka: KafkaSettings, home: Path, clock: Clock = wall_clock
-) -> FastAPI:
+def build_app(settings: PortalSettings, home: Path, clock: Clock = wall_clock) -> FastAPI:
     """Builds the portal's application, and creates the portal's token if none exists yet."""
     service_token(PORTAL_TOKEN, settings.token, home)
     portal = Portal(settings, clock)
@@ -55,7 +52,7 @@ def build_app(
 
     # A redirect to the address without its last slash would be built from the request's Host.
     app = FastAPI(title="Garant portal", openapi_url=None, lifespan=lifespan, redirect_slashes=False)
-    app.state.portal, app.state.kafka = portal, kafka
+    app.state.portal = portal
     registry = CollectorRegistry()
     register_process_metrics(registry, "portal")
     add_health(app, live=lambda: [], ready=lambda: [], registry=registry)

@@ -97,6 +97,7 @@ LAYERS = {
             "figures",
             "alerts",
             "activity",
+            "previews",
             "imports",
             "requests",
             "restore",
@@ -123,7 +124,7 @@ LAYERS = {
         *("tables", "migrations", "metrics"),
         ...,  # mail and the settings, which describe its servers
         *("installation", "people", "tickets", "notifications"),
-        *("restore_watch", "backdate", "gauges", "conditions", "consumer", "app"),
+        *("restore_watch", "backdate", "gauges", "conditions", "consumer"),
     ),
     "services/support/mail": ("servers", "templates", "spool", "writing", "reading", "imap", "sending"),
     "services/support/installation": ("profile", "backups", "setup", "rejections"),
@@ -160,8 +161,18 @@ LAYERS = {
         "what_if",
         "evidence",
         "explanations",
+        "changes",
     ),
-    "services/console": ("people", "settings", "access", "background", "lookups", "staff", "screens"),
+    "services/console": (
+        "people",
+        "settings",
+        "access",
+        "invoicing_words",
+        "rendering",
+        "lookups",
+        "staff",
+        "screens",
+    ),
     "cli": (
         *("lazy_group", "terminal", "local", "outages", "archive", "audit"),
         *("format1", "backup", "server", "platform", "commands"),
@@ -585,16 +596,15 @@ RULES = {
         ),
         within="services/status/page/server/",
     ),
-    "the portal has no staff routes and no producer": Rule(
-        uses(
-            r"services\.console\.(app|staff)",
-            r".*\.(SCREEN|service_broker|send_record|publish_events|\w*KafkaProducer)",
-            r"shared\.(kafka\.ordered_producer|database)",
-        ),
-        (),
-        ("from services.console.screens.terms import SCREEN", "from shared.kafka import service_broker"),
-        within="services/portal/",
-    ),
+    **{
+        f"{folder} has no Kafka and no database": Rule(
+            uses(r"aiokafka|kafka|faststream|sqlalchemy", r"shared\.(kafka|database)", r".*\.KafkaSettings"),
+            (),
+            ("from shared.kafka import service_broker", "from shared.settings import KafkaSettings"),
+            within=f"{folder}/",
+        )
+        for folder in ("services/console", "services/portal", "shared/pages")
+    },
 }
 
 
@@ -613,5 +623,5 @@ def test_each_rule_catches_its_offenders(rule: Rule) -> None:
     assert [text for text in rule.offenders if not rule.check([Source(path, text)])] == []
 
 
-def test_kafka_lets_the_portal_write_nothing() -> None:
-    assert (ACCESS["portal"].writes, ACCESS["portal"].creates) == ((), ())
+def test_the_console_and_the_portal_have_no_kafka_user() -> None:
+    assert {"console", "portal"}.isdisjoint(ACCESS)

@@ -79,9 +79,9 @@ def test_a_front_end_tells_another_pod_whether_it_is_ready(
     for service in ("BILLING", "SUPPORT", "STATUS"):  # their names exist only in a cluster
         clean_environment.setenv(f"GARANT_{service}_URL", "none:")
     if name == "console":
-        app = console.build_app(ConsoleSettings(), kafka, tmp_path)
+        app = console.build_app(ConsoleSettings(), tmp_path)
     else:
-        app = portal.build_app(PortalSettings(), kafka, tmp_path)
+        app = portal.build_app(PortalSettings(), tmp_path)
     other_pod = TestClient(app, f"http://garant-{name}", follow_redirects=False)
 
     assert other_pod.get("/ready").json()["ok"]

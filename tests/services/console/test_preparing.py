@@ -11,14 +11,13 @@ from services.console.settings import ConsoleSettings
 from services.portal import app as portal
 from services.portal.settings import PortalSettings
 from shared.runtime.demonstration import PROGRESS_FILE, STEPS
-from shared.settings import KafkaSettings
 
 
 @pytest.mark.parametrize(("service", "settings"), [(console, ConsoleSettings), (portal, PortalSettings)])
 def test_every_address_shows_the_progress_until_it_has_ended(service, settings, tmp_path, monkeypatch):
     progress = tmp_path / "progress"
     monkeypatch.setenv(PROGRESS_FILE, str(progress))
-    app = service.build_app(settings(), KafkaSettings(), tmp_path)
+    app = service.build_app(settings(), tmp_path)
     client = TestClient(app, "http://127.0.0.1", client=("127.0.0.1", 1), follow_redirects=False)
     pages = set()
     for step in STEPS:

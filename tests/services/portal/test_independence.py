@@ -24,9 +24,8 @@ from garant.choices import LANGUAGES
 from services.portal.app import build_app
 from services.portal.customer_request import CustomerContext, read_session
 from services.portal.settings import PortalSettings
-from shared.settings import KafkaSettings
 
-app = build_app(PortalSettings(), KafkaSettings(), Path(sys.argv[1]))
+app = build_app(PortalSettings(), Path(sys.argv[1]))
 app.dependency_overrides[read_session] = lambda: None
 browser = TestClient(app)
 for path, status in ("/sign-in", 200), ("/sign-in/link", 200), ("/nothing", 404):

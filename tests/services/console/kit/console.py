@@ -37,7 +37,7 @@ def own_kafka() -> KafkaSettings:
 
 def new_console(home: Path, clock: SetClock, **settings: Any) -> TestClient:
     """A browser at a new console; its tasks do not run."""
-    app = build_app(ConsoleSettings(**settings), own_kafka(), home, clock)
+    app = build_app(ConsoleSettings(**settings), home, clock)
     return TestClient(app, "http://127.0.0.1", follow_redirects=False, headers=OWN)
 
 

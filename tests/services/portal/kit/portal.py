@@ -16,13 +16,13 @@ from services.support.mail.reading.parse_email import parse_email
 from services.support.tables import outgoing_emails
 from shared.database import wall_clock, write_transaction
 from tests.kit.waiting import eventually
-from tests.services.console.kit.console import OWN, own_kafka
+from tests.services.console.kit.console import OWN
 
 
 def portal_app(account=None, language="en", clock=wall_clock, **settings):
     """A new portal with the token of the environment. With `account`, whoever asks is a contact of that
     account, and support is not asked."""
-    app = build_app(PortalSettings(**settings), own_kafka(), home_folder(), clock)
+    app = build_app(PortalSettings(**settings), home_folder(), clock)
     if account is not None:
         session = Session("s" * 43, Contact("eva", account, "Eva Muster", language))
         app.dependency_overrides[read_session] = lambda: session

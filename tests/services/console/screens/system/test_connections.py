@@ -21,7 +21,7 @@ from shared.runtime.settings_file import read_settings_file
 from tests.cli.kit.commands import serve_api as serve_app
 from tests.kit.databases import SetClock
 from tests.kit.source_files import ROOT
-from tests.services.console.kit.console import form_token, new_console, own_kafka, sign_in
+from tests.services.console.kit.console import form_token, new_console, sign_in
 from tests.services.console.kit.support_alone import NOTHING, use_support_alone
 from tests.services.support.kit.basics import serve_api, support_database
 
@@ -126,5 +126,5 @@ def test_the_portal_must_answer_at_the_address_of_the_links(open_console, start_
     assert f"GARANT_SUPPORT_PORTAL_URL={closed}" in result(closed, linked=f"{closed}/old")
     assert f"can’t reach {closed}" in result(closed)
     assert "Check where your proxy forwards it" in result(start_console())
-    with serve_app(build_portal(PortalSettings(), own_kafka(), tmp_path), "portal"):
+    with serve_app(build_portal(PortalSettings(), tmp_path), "portal"):
         assert "Set up outgoing mail" in result(os.environ["GARANT_PORTAL_URL"])
