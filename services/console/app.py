@@ -109,7 +109,7 @@ def _add_common_routes(app: FastAPI, live: LiveUpdates) -> None:
 
     @app.get("/events")
     async def events(request: StaffRequest) -> Response:
-        """Streams server-sent events that name the subjects that changed, such as tickets, and their ids."""
+        """Streams server-sent events that name the subjects that changed, such as tickets."""
         sessions, session = request.console.sessions, request.session
 
         def is_open() -> bool:

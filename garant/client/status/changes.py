@@ -5,9 +5,9 @@ from garant.client.endpoint import Endpoint
 
 
 class Changes(Answer):
-    """The subjects that have changed, such as "tickets", each with the ids in its latest events."""
+    """The subjects that have changed, such as "tickets"."""
 
-    subjects: dict[str, list[str]]
+    subjects: list[str]
     cursor: str
 
 

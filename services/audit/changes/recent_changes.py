@@ -1,11 +1,10 @@
-"""Follows the new records on the topics, and remembers which subjects and ids they concern.
+"""Follows the new records on the topics, and remembers where each partition last changed.
 
 A cursor holds the next offset of each partition. So it means the same to every instance, also after a
 restart, and the service keeps nothing about its clients.
 """
 
 import asyncio
-from collections import deque
 from contextlib import suppress
 
 import msgspec
@@ -31,33 +30,26 @@ SUBJECTS = {
 """For each topic, the subject that its events change. Pages follow subjects to know when to reload."""
 _UNIMPORTANT = ("TargetObserved", "TargetsObserved")
 """Events that say only that nothing has changed."""
-_MAX_EVENTS = 100
 _WAIT_S = 1.0
 """How long a request waits for a change. It is short, because both sides finish a request before stopping."""
 
 
 class _Event(msgspec.Struct):
-    """The type and ids of an event. Pages use the ids to decide whether a change concerns them."""
-
     type: str = ""
-    account: str | None = None
-    subscription: str | None = None
-    ticket: str | None = None
-    target: str | None = None
 
 
 class RecentChanges:
-    """Keeps the offsets and ids of the last `_MAX_EVENTS` events of each partition."""
+    """Keeps the offset of each partition's last event that changed something."""
 
     def __init__(self, kafka: KafkaSettings, clock: Clock) -> None:
         self._follower = TopicFollower(kafka, "garant-status-changes", list(SUBJECTS), clock, from_end=True)
         self._positions: dict[str, int] = {}
-        self._events: dict[str, deque[tuple[int, _Event]]] = {}
+        self._last: dict[str, int] = {}
         self._news = asyncio.Event()
 
     async def follow(self) -> None:
         """Reads the topics until it is cancelled. Raises TopicReplaced, and must then be run again."""
-        self._positions, self._events = {}, {}
+        self._positions, self._last = {}, {}
         try:
             await self._follower.run(self._positions, self._note, self._begin, retry_s=2, check_every_s=10)
         finally:
@@ -72,26 +64,22 @@ class RecentChanges:
             raise Unavailable(self._follower.problem or "The status service is starting or stopping.")
         return Changes(subjects=self._find(cursor), cursor=msgspec.json.encode(self._positions).decode())
 
-    def _find(self, cursor: str) -> dict[str, list[str]]:
+    def _find(self, cursor: str) -> list[str]:
         known: dict[str, int] = {}
         with suppress(msgspec.DecodeError):
             known = msgspec.json.decode(cursor, type=dict[str, int])
-        subjects, found = {topic.name: subject for topic, subject in SUBJECTS.items()}, dict[str, set[str]]()
-        for partition, events in self._events.items():
-            for event in (event for offset, event in events if offset >= known.get(partition, 0)):
-                ids = filter(None, (event.account, event.subscription, event.ticket, event.target))
-                found.setdefault(subjects[partition.partition("/")[0]], set()).update(ids)
-        return {subject: sorted(ids) for subject, ids in found.items()}
+        changed = {name.partition("/")[0] for name, last in self._last.items() if last >= known.get(name, 0)}
+        return sorted({subject for topic, subject in SUBJECTS.items() if topic.name in changed})
 
     def _begin(self) -> None:
         """Counts the last record before our start as a change: a client may have missed it meanwhile."""
-        for partition in self._positions.keys() - self._events.keys():
-            self._events[partition] = deque([(self._positions[partition] - 1, _Event())], _MAX_EVENTS)
+        for partition, position in self._positions.items():
+            self._last.setdefault(partition, position - 1)
 
     def _note(self, records: Records) -> None:
         for topic, record in records:
             with suppress(msgspec.DecodeError, UnicodeDecodeError):
-                if (event := msgspec.json.decode(record.value or b"", type=_Event)).type not in _UNIMPORTANT:
-                    self._events[f"{topic.name}/{record.partition}"].append((record.offset, event))
+                if msgspec.json.decode(record.value or b"", type=_Event).type not in _UNIMPORTANT:
+                    self._last[f"{topic.name}/{record.partition}"] = record.offset
                     self._news.set()  # wakes the requests that wait now
                     self._news.clear()

@@ -143,7 +143,7 @@ def issue_final(request: StaffRequest, subscription: str) -> Response:
     """Issues the final invoice now."""
     with request.form.sending():
         number = request.billing.call(ISSUE_FINAL_INVOICE, subscription, body={}).number
-        request.announce("invoices", subscription)
+        request.announce("invoices")
         return request.redirect(f"/invoices/{number}", request.locale.text("issued_now"))
     return show_draft(request, subscription)
 
@@ -160,7 +160,7 @@ def waive(request: StaffRequest, subscription: str) -> Response:
     if not form.errors:
         with form.sending():
             request.billing.call(WAIVE_PRICE_RISES, subscription, body=body)
-            request.announce("invoices", subscription)
+            request.announce("invoices")
             return request.redirect(
                 f"/invoices/next/{quote_path(subscription)}", request.locale.text("waived")
             )
@@ -175,7 +175,7 @@ def issue(request: StaffRequest, subscription: str) -> Response:
         through = max(today, request.form.values.get("term_start", today))
         body = {"through": through, "subscription": subscription}
         numbers = request.billing.call(ISSUE_INVOICES, body=body).issued
-        request.announce("invoices", subscription)
+        request.announce("invoices")
         if numbers:
             return request.redirect(f"/invoices/{numbers[-1]}", request.locale.text("issued_now"))
         for last in request.billing.call(
@@ -244,7 +244,7 @@ def resend(request: StaffRequest, number: str) -> Response:
     """Emails an invoice or credit note again, to the address that the customer has now."""
     with request.form.sending():
         to = request.billing.call(RESEND_INVOICE, number).to
-        request.announce("invoices", number)
+        request.announce("invoices")
         return request.redirect("/invoices/undelivered", request.locale.text("resent", number=number, to=to))
     return show_undelivered(request)
 
@@ -329,7 +329,7 @@ def void(request: StaffRequest, number: str) -> Response:
     if not form.errors:
         with form.sending():
             replacement = request.billing.call(VOID_INVOICE, number, body=body).replaced_by
-            request.announce("invoices", number)
+            request.announce("invoices")
             text = "replaced" if replacement else "voided_final" if before.is_final else "voided"
             return request.redirect(
                 f"/invoices/{replacement or quote_path(number)}", request.locale.text(text)

@@ -25,7 +25,6 @@ _POLL_S = 2.0
 _RETRY_S = 2.0
 _ALIVE_S = 15.0
 """The seconds between keep-alive messages, so that proxies do not close an idle connection."""
-_IDS_MOST = 100
 
 
 class LiveUpdates:
@@ -35,19 +34,19 @@ class LiveUpdates:
     def __init__(self, read_counters: Callable[[], Mapping[str, object]]) -> None:
         self._read_counters = read_counters
         self._browsers: set[asyncio.Queue[bytes]] = set()
-        self._changed: dict[str, set[str]] = {}
+        self._changed: set[str] = set()
         self._something, self._connected = asyncio.Event(), asyncio.Event()
         self._loop: asyncio.AbstractEventLoop | None = None
 
-    def announce(self, subject: str, *ids: str | None) -> None:
+    def announce(self, subject: str) -> None:
         """Lets every page reload what it shows of `subject`. Call it on the event loop."""
-        self._changed.setdefault(subject, set()).update(id for id in ids if id)
+        self._changed.add(subject)
         self._something.set()
 
-    def announce_from_thread(self, subject: str, *ids: str) -> None:
+    def announce_from_thread(self, subject: str) -> None:
         """Like `announce`, but safe to call from any thread."""
         if self._loop is not None:
-            self._loop.call_soon_threadsafe(self.announce, subject, *ids)
+            self._loop.call_soon_threadsafe(self.announce, subject)
 
     async def run(self) -> None:
         """Polls changes and counters, and sends what has changed, until it is cancelled."""
@@ -78,9 +77,8 @@ class LiveUpdates:
             await self._something.wait()
             await asyncio.sleep(_GATHER_S)
             self._something.clear()
-            changed, self._changed = self._changed, {}
-            data = {subject: sorted(ids)[:_IDS_MOST] for subject, ids in changed.items()}
-            message = b"data: " + msgspec.json.encode(data) + b"\n\n"
+            changed, self._changed = sorted(self._changed), set()
+            message = b"data: " + msgspec.json.encode(changed) + b"\n\n"
             for browser in self._browsers:
                 if not browser.full():  # a stalled browser reloads everything when it reconnects
                     browser.put_nowait(message)
@@ -100,8 +98,8 @@ class LiveUpdates:
                 is_away = True
             else:
                 cursor, is_away = changes.cursor, False
-                for subject, ids in changes.subjects.items():
-                    self.announce(subject, *ids)
+                for subject in changes.subjects:
+                    self.announce(subject)
             await asyncio.sleep(_RETRY_S if is_away else _GATHER_S / 3)  # spares status in a mass of events
 
     async def _poll_counters(self) -> None:

@@ -247,9 +247,9 @@ class RequestContext(PageContext):
         self.hidden_rows = HiddenRowsQuestion(self.form.values, data or b"")
         return data
 
-    def announce(self, subject: str, *ids: str) -> None:
+    def announce(self, subject: str) -> None:
         """Tells open pages to reload what they show of `subject`, for changes that publish no event."""
-        self.request.app.state.live.announce_from_thread(subject, *ids)
+        self.request.app.state.live.announce_from_thread(subject)
 
     def links(self) -> Iterator[dict[str, str]]:
         """Yields a navigation link for each screen and each of its tabs, in this person's language. A link's

@@ -42,10 +42,8 @@ function listen() {
   stream.onmessage = (message) => {
     const changed = JSON.parse(message.data);
     const followed = content().dataset.live.split(" ");
-    for (const [subject, ids] of Object.entries(changed)) {
-      htmx.trigger(document.body, `changed:${subject}`, { ids });
-    }
-    if (followed.some((subject) => subject in changed)) reload();
+    for (const subject of changed) htmx.trigger(document.body, `changed:${subject}`);
+    if (followed.some((subject) => changed.includes(subject))) reload();
   };
 }
 

@@ -28,4 +28,4 @@ def send_claim(request: RequestContext, subscription: str, credit: str, claim: d
     """Sends the claim to billing, which records it. Raises RequestRefused."""
     body = {"claim": f"console-{request.form.key}", "credit": credit, "author": request.person.id, **claim}
     request.billing.call(CLAIM_CREDIT, subscription, body=body)
-    request.announce("credits", subscription)
+    request.announce("credits")

@@ -186,7 +186,7 @@ def release(request: StaffRequest, credit: str) -> Response:
     if not form.errors:
         with form.sending():
             release_credit(request, credit, form.values.get("seen", ""), reason, form.key)
-            request.announce("credits", record.subscription)
+            request.announce("credits")
             return request.redirect(address_of(credit), request.locale.text("released"))
     return _render(request, record)
 
@@ -237,7 +237,7 @@ def settle(request: StaffRequest, credit: str) -> Response:
             how["document_date"] = day.isoformat() if day else None
             body = {"settlement": f"console-{form.key}", "credit": credit, "amount": f"{sign}{amount}", **how}
             request.billing.call(SETTLE_CREDIT, record.subscription, body=body)
-            request.announce("credits", record.subscription)
+            request.announce("credits")
             return request.redirect(address_of(credit), request.locale.text("settled"))
     return _render(request, record)
 

@@ -97,7 +97,7 @@ def save_address(request: StaffRequest, account: str) -> Response:
                 stored = request.billing.call(
                     PUT_CUSTOMER, account, body={**body, "language": body["language"] or None}
                 )
-                request.announce("subscriptions", account)
+                request.announce("subscriptions")
                 if printed := ", ".join(stored.printed_as.values()):
                     form.values = {}  # further edits start from what was saved
                     return _render_form(request, account, None, printed)

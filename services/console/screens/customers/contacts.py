@@ -65,7 +65,7 @@ def save_contact(request: StaffRequest, account: str, contact: str) -> Response:
         with form.sending():
             try:
                 request.support.call(PUT_CONTACT, id, body=body)
-                request.announce("contacts", account)
+                request.announce("contacts")
                 return request.redirect(address_of(account), request.locale.text("contact_saved"))
             except RequestRefused as refusal:
                 if refusal.status not in (409, 422) or refusal.fields:
@@ -78,7 +78,7 @@ def save_contact(request: StaffRequest, account: str, contact: str) -> Response:
 def remove_contact(request: StaffRequest, account: str, contact: str) -> Response:
     """Removes somebody who has left the customer."""
     request.support.call(REMOVE_CONTACT, contact)
-    request.announce("contacts", account)
+    request.announce("contacts")
     return request.redirect(address_of(account), request.locale.text("contact_removed"))
 
 
@@ -125,7 +125,7 @@ def _erase(request: StaffRequest, who: dict[str, str], *accounts: str) -> Respon
             request, who=person, preview=preview, is_known=is_known(preview), changes=changes
         )
     erasure = erase_person(person, request.billing, request.status, request.support)
-    request.announce("contacts", *accounts)
+    request.announce("contacts")
     changes = list(describe_tickets(erasure.support, request.locale)) if erasure.support else []
     query = {"name": person.name, "account": person.account}
     page = _render_erasure(request, erasure=erasure, changes=changes, mentions=erasure.mentions, **query)

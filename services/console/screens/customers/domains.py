@@ -21,7 +21,7 @@ def add_domain(request: StaffRequest, account: str) -> Response:
     if not request.form.errors:
         try:
             domain = request.support.call(ADD_DOMAIN, account, body={"domain": typed}).domain
-            request.announce("contacts", account)
+            request.announce("contacts")
             return request.redirect(address_of(account), request.locale.text("domain_added", domain=domain))
         except RequestRefused as refusal:
             if refusal.status not in _REFUSALS:
@@ -34,5 +34,5 @@ def add_domain(request: StaffRequest, account: str) -> Response:
 def remove_domain(request: StaffRequest, account: str, domain: str) -> Response:
     """Removes a domain. Existing tickets keep their customer."""
     request.support.call(REMOVE_DOMAIN, account, domain)
-    request.announce("contacts", account)
+    request.announce("contacts")
     return request.redirect(address_of(account), request.locale.text("domain_removed", domain=domain))

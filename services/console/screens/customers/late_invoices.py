@@ -22,4 +22,4 @@ def void_invoices(request: RequestContext, numbers: Sequence[str], ends_on: date
     reason = request.locale.text("void_reason", day=request.locale.short_day(ends_on))
     for number in numbers:
         request.billing.call(VOID_INVOICE, number, body={"reason": reason, "after_end": True})
-        request.announce("invoices", number)
+        request.announce("invoices")

@@ -105,7 +105,7 @@ def _change(
     if not request.form.errors:
         with request.form.sending():
             request.status.call(endpoint, incident, *ids, body=body or None)
-            request.announce("status-page", incident)
+            request.announce("status-page")
             return request.redirect(address_of(incident), request.locale.text("saved"))
     return None
 

@@ -34,7 +34,7 @@ def reply_to_tickets(request: StaffRequest, incident: str) -> Response:
             sent = request.support.call(
                 ANSWER_INCIDENT_TICKETS, body=body | {"seen_at": form.values.get("seen_at")}, key=form.key
             )
-            request.announce("tickets", *sent.answered)
+            request.announce("tickets")
             if not sent.skipped:
                 return request.redirect(
                     address_of(incident), locale.count("replies_sent", len(sent.answered))

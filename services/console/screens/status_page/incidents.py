@@ -129,7 +129,7 @@ def open_incident(request: StaffRequest) -> Response:
     if not form.errors:
         with form.sending():
             opened = request.status.call(OPEN_INCIDENT, body=body, key=form.key)
-            request.announce("status-page", opened.incident)
+            request.announce("status-page")
             return request.redirect(address_of(opened.incident), request.locale.text("published"))
     return begin(request)
 
@@ -171,7 +171,7 @@ def update(request: StaffRequest, incident: str) -> Response:
     if not form.errors:
         with form.sending():
             request.status.call(UPDATE_INCIDENT, incident, body=body, key=form.key)
-            request.announce("status-page", incident)
+            request.announce("status-page")
             return request.redirect(address_of(incident), request.locale.text("published"))
     return show(request, incident)
 

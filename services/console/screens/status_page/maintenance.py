@@ -68,7 +68,7 @@ def plan(request: StaffRequest) -> Response:
     if not request.form.errors:
         with request.form.sending():
             planned = request.status.call(PLAN_MAINTENANCE, body=body, key=request.form.key)
-            request.announce("status-page", planned.maintenance)
+            request.announce("status-page")
             return request.redirect(_address(planned.maintenance), request.locale.text("announced"))
     return begin(request)
 
@@ -88,7 +88,7 @@ def change(request: StaffRequest, maintenance: str) -> Response:
     if not request.form.errors and (details.awaits_recovery or not _is_over(request, maintenance)):
         with request.form.sending():
             request.status.call(CHANGE_MAINTENANCE, maintenance, body=body)
-            request.announce("status-page", maintenance)
+            request.announce("status-page")
             return request.redirect(_address(maintenance), request.locale.text("saved"))
     return show(request, maintenance)
 
@@ -99,7 +99,7 @@ def cancel(request: StaffRequest, maintenance: str) -> Response:
     if not _is_over(request, maintenance):
         with request.form.sending():
             request.status.call(CANCEL_MAINTENANCE, maintenance, **read_notify(request.form))
-            request.announce("status-page", maintenance)
+            request.announce("status-page")
             return request.redirect(_address(maintenance), request.locale.text("cancelled"))
     return show(request, maintenance)
 
@@ -109,7 +109,7 @@ def restore(request: StaffRequest, maintenance: str) -> Response:
     """Undoes the cancellation or early end of the maintenance."""
     with request.form.sending():
         request.status.call(RESTORE_MAINTENANCE, maintenance, body=read_notify(request.form))
-        request.announce("status-page", maintenance)
+        request.announce("status-page")
         return request.redirect(_address(maintenance), request.locale.text("restored"))
     return show(request, maintenance)
 
@@ -119,7 +119,7 @@ def review(request: StaffRequest, maintenance: str) -> Response:
     """Excludes the time that lost its notice under an earlier release, or lets its downtime stand."""
     with request.form.sending():
         request.status.call(REVIEW_MAINTENANCE, maintenance, exclude="exclude" in request.form.values)
-        request.announce("status-page", maintenance)
+        request.announce("status-page")
         return request.redirect(_address(maintenance), request.locale.text("saved"))
     return show(request, maintenance)
 

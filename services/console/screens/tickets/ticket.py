@@ -177,7 +177,7 @@ def report_presence(request: StaffRequest, ticket: str) -> Response:
     body = {"is_typing": "typing" in request.form.values}
     response = request.support.request("POST", REPORT_VIEWER.path_to(ticket), body)
     if response.status == 201:  # the list of viewers has changed
-        request.announce("presence", ticket)
+        request.announce("presence")
     return request.render("presence.html", viewers=REPORT_VIEWER.read(response.json()))
 
 
@@ -207,7 +207,7 @@ def reply(request: StaffRequest, ticket: str) -> Response:
                 request.support.call(CHANGE_SEVERITY, ticket, body={"severity": severity})
             if request.form.values.get("then") == "close":
                 request.support.call(CHANGE_STATUS, ticket, "close", body={})
-            request.announce("tickets", ticket)
+            request.announce("tickets")
             if any(request.form.values.get(one, "").strip() for one in ("minutes", "description", "note")):
                 return request.redirect(ticket_address(ticket), request.locale.text("reply_sent_rest_not"))
             if "keep_open" not in answer:
@@ -248,7 +248,7 @@ def set_reminder(request: StaffRequest, ticket: str) -> Response:
         }
         with request.form.sending(), reply_form.explaining_conflict(request, ticket, "remind_on"):
             request.support.call(SET_REMINDER, ticket, body=body)
-            request.announce("tickets", ticket)
+            request.announce("tickets")
             return request.redirect(ticket_address(ticket))
     return show(request, ticket)
 
@@ -355,7 +355,7 @@ def _act(request: RequestContext, ticket: str, path: str, body: dict[str, Any], 
     if not request.form.errors:
         with request.form.sending():
             response = request.support.request("POST", path, body, key=request.form.key)
-            request.announce("tickets", ticket)
+            request.announce("tickets")
             notice = request.locale.text(done) if done else ""
             if response.status == 200:
                 notice = explain_no_change(request, ticket, path.rpartition("/")[2])

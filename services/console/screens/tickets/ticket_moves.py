@@ -50,7 +50,7 @@ def move_to_account(request: StaffRequest, ticket: str) -> Response:
                 REASSIGN_TICKET, ticket, body={"account": account, "contact": contact or None}
             )
             _add_ticked(request, moved)
-            request.announce("tickets", ticket)
+            request.announce("tickets")
             text = request.locale.text("moved", ticket=ticket, name=request.customers.name(account))
             return request.redirect(ticket_address(moved.ticket), text)
     return show(request, ticket)
@@ -74,7 +74,7 @@ def _add_ticked(request: RequestContext, ticket: Ticket) -> bool:
         request.support.call(ADD_SENDER_AS_CONTACT, ticket.ticket)
     if domain:
         request.support.call(ADD_DOMAIN, ticket.account, body={"domain": domain})
-    request.announce("contacts", ticket.account)
+    request.announce("contacts")
     return as_contact or bool(domain)
 
 
@@ -87,7 +87,7 @@ def merge(request: StaffRequest, ticket: str) -> Response:
             if page := _ask_first(request, MERGE_TICKETS, ticket, body):
                 return page
             stays = request.support.call(MERGE_TICKETS, ticket, body=body).ticket
-            request.announce("tickets", ticket, other)
+            request.announce("tickets")
             gone = other if stays == ticket else ticket
             return request.redirect(ticket_address(stays), request.locale.text("merged", ticket=gone))
     return show(request, ticket)
@@ -101,7 +101,7 @@ def withdraw(request: StaffRequest, ticket: str) -> Response:
         if page := _ask_first(request, WITHDRAW_TICKET, ticket, body):
             return page
         is_new = request.support.request("POST", WITHDRAW_TICKET.path_to(ticket), body).status == 201
-        request.announce("tickets", ticket)
+        request.announce("tickets")
         notice = "" if is_new else explain_no_change(request, ticket, "withdraw")
         return request.redirect(ticket_address(ticket), notice)
     return show(request, ticket)

@@ -73,15 +73,15 @@ async def ask(*instances, cursor=""):
     return told, cursor
 
 
-async def test_what_changes_between_two_requests_is_told_once_with_its_ids(start):
+async def test_what_changes_between_two_requests_is_told_once(start):
     recent, kafka = await start()
     _, cursor = await ask(recent)
     kafka.close_ticket("T-1")
     kafka.read(UPTIME_CHANGES, encode(MaintenanceCancelled("shop", "M-1", NOW)))
     told, cursor = await ask(recent, recent, cursor=cursor)
-    assert told == [{"tickets": ["A-1", "T-1"], "targets": ["shop"]}, {}]
+    assert told == [["targets", "tickets"], []]
     kafka.close_ticket("T-2")
-    assert (await recent.wait(cursor)).subjects == {"tickets": ["A-1", "T-2"]}
+    assert (await recent.wait(cursor)).subjects == ["tickets"]
 
 
 async def test_a_waiting_request_is_answered_by_a_change_and_not_by_other_records(start, monkeypatch):
@@ -94,15 +94,15 @@ async def test_a_waiting_request_is_answered_by_a_change_and_not_by_other_record
     await asyncio.sleep(0.01)
     assert not waiting.done()
     kafka.close_ticket("T-1")
-    assert (await waiting).subjects == {"tickets": ["A-1", "T-1"]}
+    assert (await waiting).subjects == ["tickets"]
 
 
-@pytest.mark.parametrize(("tickets", "missed"), [(5, {}), (6, {"tickets": []})])
+@pytest.mark.parametrize(("tickets", "missed"), [(5, []), (6, ["tickets"])])
 async def test_after_a_restart_a_subject_is_told_only_if_it_has_new_records(start, tickets, missed):
     before, _ = await start(tickets=5, uptime=9)
     after, _ = await start(tickets=tickets, uptime=9)
     told, _ = await ask(before, after, after)
-    assert told[1:] == [missed, {}]
+    assert told[1:] == [missed, []]
 
 
 async def test_two_instances_in_turn_miss_nothing_and_come_to_rest(start):
@@ -112,16 +112,16 @@ async def test_two_instances_in_turn_miss_nothing_and_come_to_rest(start):
     _, cursor = await ask(first, second)
     its_kafka.close_ticket("T-1")
     told, cursor = await ask(second, first, second, cursor=cursor)
-    assert told == [{}, {"tickets": ["A-1", "T-1"]}, {}]
+    assert told == [[], ["tickets"], []]
     slower_kafka.close_ticket("T-1")
     told, _ = await ask(first, second, first, second, cursor=cursor)
-    assert told[1:] == [{}, {}, {}]
+    assert told[1:] == [[], [], []]
 
 
 @pytest.mark.parametrize("cursor", ["", "nonsense", '{"ticket.events/0": "x"}'])
 async def test_without_a_good_cursor_every_subject_with_events_is_told(start, cursor):
     recent, _ = await start(tickets=3)
-    assert (await recent.wait(cursor)).subjects == {"tickets": []}
+    assert (await recent.wait(cursor)).subjects == ["tickets"]
 
 
 async def test_changes_are_told_again_after_the_topics_were_replaced_by_shorter_ones(start):
@@ -129,14 +129,7 @@ async def test_changes_are_told_again_after_the_topics_were_replaced_by_shorter_
     after, kafka = await start(tickets=2)
     _, cursor = await ask(before, after)
     kafka.close_ticket("T-1")
-    assert (await after.wait(cursor)).subjects == {"tickets": ["A-1", "T-1"]}
-
-
-async def test_of_a_mass_of_events_only_the_latest_ids_are_kept(start):
-    recent, kafka = await start()
-    for number in range(1_000):
-        kafka.close_ticket(f"T-{number}")
-    assert (await recent.wait("")).subjects == {"tickets": ["A-1", *(f"T-{n}" for n in range(900, 1_000))]}
+    assert (await after.wait(cursor)).subjects == ["tickets"]
 
 
 async def test_an_instance_without_kafka_says_so_instead_of_giving_an_old_cursor(start):

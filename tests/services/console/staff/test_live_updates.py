@@ -46,10 +46,10 @@ async def test_status_is_asked_only_for_a_browser_and_from_where_the_last_one_le
     assert console.asked == []
     for ticket in ("T-1", "T-2"):
         console.asked.clear()
-        console.answers.append(Changes(subjects={"tickets": [ticket]}, cursor=f"after {ticket}"))
+        console.answers.append(Changes(subjects=["tickets"], cursor=f"after {ticket}"))
         async with console.connect() as browser:
             await anext(browser)
-            assert await anext(browser) == b'data: {"tickets":["%b"]}\n\n' % ticket.encode()
+            assert await anext(browser) == b'data: ["tickets"]\n\n'
         await asyncio.sleep(0.1)
     assert console.asked[0] == "after T-1"
 
@@ -59,7 +59,7 @@ async def test_each_absence_of_status_is_logged_once_and_loses_no_change(console
         await anext(browser)
         await until(lambda: len(console.asked) >= 3)
         assert len(console.log.calls) == 1
-        console.answers.append(Changes(subjects={"credits": []}, cursor="later"))
-        assert await anext(browser) == b'data: {"credits":[]}\n\n'
+        console.answers.append(Changes(subjects=["credits"], cursor="later"))
+        assert await anext(browser) == b'data: ["credits"]\n\n'
         await until(lambda: console.asked[-3:] == ["later"] * 3)
         assert len(console.log.calls) == 2
