@@ -204,6 +204,7 @@ def layer_of(package: str, name: str) -> int:
     is_entry = (
         is_route
         or "wiring" in parts
+        or parts[:1] == ["app"]
         or not list_command_modules().isdisjoint((name, name.rpartition(".")[0]))
     )
     place = parts[0] if parts and parts[0] in layers else ...

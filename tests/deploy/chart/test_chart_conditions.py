@@ -16,7 +16,6 @@ from services.console.settings import ConsoleSettings
 from services.portal import app as portal
 from services.portal.settings import PortalSettings
 from services.status.settings import StatusSettings
-from shared.settings import KafkaSettings
 from tests.deploy.chart.rendering import Object, component, named, refusal, render
 from tests.deploy.kit.rendered_chart import reached, read_variables, said
 
@@ -74,7 +73,7 @@ def test_nothing_that_is_watched_can_be_left_without_pods(nothing: str) -> None:
 def test_a_front_end_tells_another_pod_whether_it_is_ready(
     values: tuple[str, ...], name: str, clean_environment: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
-    objects, kafka = render(*values), KafkaSettings()
+    objects = render(*values)
     enter_pod(objects, name, clean_environment)
     for service in ("BILLING", "SUPPORT", "STATUS"):  # their names exist only in a cluster
         clean_environment.setenv(f"GARANT_{service}_URL", "none:")

@@ -85,7 +85,7 @@ def remove_contact(request: StaffRequest, account: str, contact: str) -> Respons
 @SCREEN.post("/{account}/contacts/{contact}/erase", Role.SUPPORT)
 def erase_contact(request: StaffRequest, account: str, contact: str) -> Response:
     """Previews the erasure of the contact's personal data, and erases it once that is confirmed."""
-    return _erase(request, {"contact": contact}, account)
+    return _erase(request, {"contact": contact})
 
 
 @SCREEN.get("/people/erase")
@@ -115,7 +115,7 @@ def remove_mentions(request: StaffRequest) -> Response:
     return _render_erasure(request, mentions=mentions, removed=removed, chosen=len(chosen), **query)
 
 
-def _erase(request: StaffRequest, who: dict[str, str], *accounts: str) -> Response:
+def _erase(request: StaffRequest, who: dict[str, str]) -> Response:
     support = with_long_timeout(request.support)
     person = support.call(FIND_PERSON, body=who)
     if "confirmed" not in request.form.values:

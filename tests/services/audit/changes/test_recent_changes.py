@@ -89,7 +89,7 @@ async def test_a_waiting_request_is_answered_by_a_change_and_not_by_other_record
     monkeypatch.setattr(recent_changes, "_WAIT_S", 3_600)
     waiting = asyncio.create_task(recent.wait(""))
     await asyncio.sleep(0.01)
-    for value in (encode(TargetObserved("shop", NOW)), None, b"\xff", b'{"target": "\xff"}'):
+    for value in (encode(TargetObserved("shop", NOW)), None, b"\xff", b'{"type": "\xff"}'):
         kafka.read(UPTIME_CHANGES, value)
     await asyncio.sleep(0.01)
     assert not waiting.done()
