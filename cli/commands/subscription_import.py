@@ -8,10 +8,7 @@ from typing import BinaryIO, Literal, get_args
 import click
 
 from cli.commands.target_safeguards import find_targets
-from cli.terminal.options import (
-    hidden_rows_option,
-    json_option,
-)
+from cli.terminal.options import hidden_rows_option, json_option
 from cli.terminal.output import note_encoding, print_json
 from cli.terminal.typed_values import CURRENCY, DATE
 from garant.client import BILLING, STATUS, SUPPORT

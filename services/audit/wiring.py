@@ -1,7 +1,5 @@
 """Puts together the routes and tasks with which the status service's process answers from the journal."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
 
@@ -24,9 +22,7 @@ from services.audit.replay.replica import JournalReplica
 from services.audit.reports.api import keep_report_ready, report_routes
 from services.audit.reports.report_store import ReportStore
 from services.audit.what_if.api import what_if_routes
-from shared.database import (
-    Clock,
-)
+from shared.database import Clock
 from shared.service.service_runner import Task
 from shared.settings import KafkaSettings
 

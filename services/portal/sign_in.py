@@ -19,12 +19,7 @@ from garant.choices import LANGUAGES
 from garant.client import RequestRefused
 from garant.client.support.portal import END_SESSION, REQUEST_SIGN_IN_LINK, START_SESSION
 from garant.time import DAY
-from services.portal.customer_request import (
-    LANGUAGE_COOKIE,
-    CustomerContext,
-    CustomerRequest,
-    read_session,
-)
+from services.portal.customer_request import LANGUAGE_COOKIE, CustomerContext, CustomerRequest, read_session
 from services.portal.sessions import Session
 from shared.pages.browser_security import cookie_arguments, local_path
 from shared.security.link_secrets import LINK_SECRET

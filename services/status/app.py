@@ -34,13 +34,7 @@ from services.status.runtime.process import Process
 from services.status.runtime.short_collections import short_collections
 from services.status.runtime.tasks import DATABASE_RETRY_S
 from services.status.settings import DATABASE, SUPPORT_TOKEN, TOKEN, StatusSettings
-from shared.database import (
-    Clock,
-    DatabaseUnusable,
-    database_message,
-    open_engine,
-    wall_clock,
-)
+from shared.database import Clock, DatabaseUnusable, database_message, open_engine, wall_clock
 from shared.restore.new_database import NewDatabaseGate
 from shared.restore.watch import RestoreWatch
 from shared.security.private_files import make_private_folder

@@ -41,13 +41,7 @@ from services.support.tickets.inbox.watch_mailbox import mailbox_problems, watch
 from services.support.tickets.restore_database import restore_at_start
 from services.support.tickets.undelivered_replies import watch_replies
 from services.support.tickets.without_support import watch_new_tickets
-from shared.database import (
-    Clock,
-    WriteWatch,
-    open_engine,
-    wall_clock,
-    write_transaction,
-)
+from shared.database import Clock, WriteWatch, open_engine, wall_clock, write_transaction
 from shared.database.event_outbox import publish_outbox
 from shared.kafka.connection import KafkaConnection
 from shared.restore.new_database import NewDatabaseGate

@@ -1,7 +1,5 @@
 """What protects the browsers of staff and customers: security headers, cookies, and checks of origins."""
 
-from __future__ import annotations
-
 from typing import Any
 from urllib.parse import urlsplit
 

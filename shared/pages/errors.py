@@ -1,7 +1,5 @@
 """The errors raised when somebody may not see a page or submit a form."""
 
-from __future__ import annotations
-
 
 class SignInNeeded(Exception):
     """Nobody is signed in, or the session is restricted and the form that was sent is not routine."""

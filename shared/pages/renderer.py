@@ -1,8 +1,6 @@
 """Renders pages from `templates/`, and finds their translations and static files. Translations are in one
 file per language: beside the templates that use them, or in `layout/` if all pages share them."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Callable
 from datetime import date

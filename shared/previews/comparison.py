@@ -1,7 +1,5 @@
 """The result of comparing the real terms with other terms."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from msgspec import Struct

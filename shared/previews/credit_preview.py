@@ -1,19 +1,12 @@
 """The changes to credits that some events would cause."""
 
-from __future__ import annotations
-
 from datetime import date
 from typing import Literal
 
 from msgspec import Struct
 from msgspec.structs import replace
 
-from garant.events import (
-    Credit,
-    CreditCause,
-    JournalPosition,
-    QuotaWarned,
-)
+from garant.events import Credit, CreditCause, JournalPosition, QuotaWarned
 from shared.terms.credit_periods import period_length
 
 ChangeKind = Literal["new", "changed", "withdrawn", "temporary", "expected"]

@@ -1,8 +1,6 @@
 """Asks the status service for a preview of credits. Status has no token for billing, so this module also asks
 billing whether all subscriptions are published, which credits it would hold, and which would be payable."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Sequence
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """The explanation of a credit, and the status service's endpoints that answer with it."""
 
-from __future__ import annotations
-
 from datetime import date
 from typing import Annotated, Any, Literal
 

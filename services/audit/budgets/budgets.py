@@ -50,11 +50,7 @@ from services.sla.projections.measures.credit_amounts import (
 from services.sla.projections.measures.credit_keys import CreditKey, outage_key
 from services.sla.projections.measures.exclusions import excuse_downtime, excused_time
 from services.sla.projections.measures.failed_requests import counts_between
-from services.sla.projections.measures.periods import (
-    idle_time,
-    last_month_served,
-    period_bounds,
-)
+from services.sla.projections.measures.periods import idle_time, last_month_served, period_bounds
 from services.sla.projections.measures.subscriptions import SubscriptionHistory, all_targets, is_active
 from services.sla.projections.measures.timeline import (
     NEVER,

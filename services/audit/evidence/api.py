@@ -1,7 +1,5 @@
 """The routes for signed evidence files. No route signs data from a request."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Annotated, Any
 

@@ -1,7 +1,5 @@
 """The routes that explain a credit. They answer from Kafka, so they need no replica and no database."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 from fastapi import APIRouter, Query, Response

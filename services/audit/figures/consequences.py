@@ -11,12 +11,7 @@ from services.sla.projections.engine.findings import findings_since
 from services.sla.projections.engine.verdicts import judge_month
 from services.sla.projections.measures.availability import SubscriptionView, month_bounds
 from services.sla.projections.measures.credit_amounts import CreditAmount
-from services.sla.projections.measures.credit_keys import (
-    CreditKey,
-    granted_credits,
-    outage_key,
-    uptime_key,
-)
+from services.sla.projections.measures.credit_keys import CreditKey, granted_credits, outage_key, uptime_key
 from services.sla.projections.measures.subscriptions import SubscriptionHistory, days_in_service
 from services.sla.projections.promises.caps import apply_caps
 from services.sla.projections.promises.late_credits import late_credits

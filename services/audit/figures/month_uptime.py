@@ -25,12 +25,7 @@ from services.sla.projections.measures.availability import (
     target_periods,
 )
 from services.sla.projections.measures.credit_amounts import clip, total_ms
-from services.sla.projections.measures.periods import (
-    idle_time,
-    last_month_served,
-    month_name,
-    period_bounds,
-)
+from services.sla.projections.measures.periods import idle_time, last_month_served, month_name, period_bounds
 from services.sla.projections.measures.subscriptions import MonthFigures
 from services.sla.projections.promises.outages import find_outages
 from services.sla.projections.promises.uptime import figures_between, last_date_of_period

@@ -1,7 +1,5 @@
 """Downtime that only other monitors have reported, which puts the figures that rest on it under review."""
 
-from __future__ import annotations
-
 from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Collection, Iterable, Iterator
 from itertools import groupby

@@ -1,7 +1,5 @@
 """The route that previews credits. Previews run in worker processes, so that they delay no status page."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor

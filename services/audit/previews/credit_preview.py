@@ -11,14 +11,7 @@ from typing import Any
 from msgspec.structs import replace
 
 from garant.errors import InvalidRequest, OperatorError, Unavailable
-from garant.events import (
-    CreditGranted,
-    EmittedEvent,
-    Event,
-    EventRejected,
-    JournalPosition,
-    QuotaWarned,
-)
+from garant.events import CreditGranted, EmittedEvent, Event, EventRejected, JournalPosition, QuotaWarned
 from garant.events.codec import Undecodable, decode_event, encode, encode_entry
 from services.audit.figures.period_figures import month_of_credit, period_figures, rights_to_terminate
 from services.audit.figures.present_timelines import forecast_timeline
@@ -37,12 +30,7 @@ from services.sla.runtime.renewed_deadlines import apply_entry, renew_at_close
 from shared import calendar
 from shared.figures.gaps import read_basis
 from shared.kafka.wait import wait_for_broker
-from shared.previews.credit_preview import (
-    ChangeKind,
-    CreditChange,
-    CreditPreview,
-    TerminationChange,
-)
+from shared.previews.credit_preview import ChangeKind, CreditChange, CreditPreview, TerminationChange
 from shared.settings import KafkaSettings
 from shared.terms.credit_periods import is_credit_promised, period_dates
 from shared.terms.rules import left_out_ms

@@ -1,8 +1,6 @@
 """The route that computes what a draft of the terms would have cost. Replaying the whole history can take a
 minute, so it runs in worker processes, one comparison at a time, and the caller asks again."""
 
-from __future__ import annotations
-
 import asyncio
 from functools import partial
 from time import monotonic

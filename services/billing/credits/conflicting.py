@@ -1,8 +1,6 @@
 """Conflicting credits contradict the ledger. They are neither booked nor dropped, but wait for a decision.
 Their table, routes, command and metrics have the older word "quarantine" in their names."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from hashlib import sha256
 from typing import Any

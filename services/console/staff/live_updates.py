@@ -5,8 +5,6 @@ signal: pages get their data from the services. Some changes, such as a quaranti
 For these, the services' counters are polled.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncGenerator, Callable, Mapping
 

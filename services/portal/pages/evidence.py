@@ -1,7 +1,5 @@
 """The page where customers download their evidence file, which the status service builds."""
 
-from __future__ import annotations
-
 from fastapi import APIRouter
 from fastapi.responses import Response
 

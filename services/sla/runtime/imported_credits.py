@@ -21,12 +21,7 @@ from services.sla.projections.engine.credits import update_credits
 from services.sla.projections.engine.history import History
 from services.sla.projections.measures.availability import SubscriptionView
 from services.sla.projections.measures.credit_copies import copy_credits
-from services.sla.projections.measures.credit_keys import (
-    CreditKey,
-    granted_like,
-    outage_key,
-    uptime_key,
-)
+from services.sla.projections.measures.credit_keys import CreditKey, granted_like, outage_key, uptime_key
 from services.sla.projections.measures.subscriptions import all_targets
 from services.sla.projections.measures.timeline import NEVER, Timeline
 from shared.calendar import day_start

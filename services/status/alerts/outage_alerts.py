@@ -19,13 +19,7 @@ from services.audit.budgets.budgets import BudgetGroup, TimeBudget
 from services.sla.projections.measures.credit_amounts import total_ms
 from services.status.alerts.budget_alerts import sum_credits
 from services.status.alerts.recent_outages import TargetOutages
-from services.status.page.subscribers.bookmarks import (
-    Bookmarks,
-    Finding,
-    Reached,
-    bookmark_of,
-    first_start,
-)
+from services.status.page.subscribers.bookmarks import Bookmarks, Finding, Reached, bookmark_of, first_start
 
 NEAR_PERCENT = 75
 

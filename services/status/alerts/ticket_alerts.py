@@ -10,13 +10,7 @@ from garant.client.support.staff_alerts import MAX_LISTED, AlertedTicket, Urgent
 from services.audit.figures.responses import promised_due_at
 from services.audit.replay.replica import JournalReplica
 from services.status.page.history.ticket_events import STALE_MS, UrgentTicket
-from services.status.page.subscribers.bookmarks import (
-    Bookmarks,
-    Finding,
-    Reached,
-    bookmark_of,
-    first_start,
-)
+from services.status.page.subscribers.bookmarks import Bookmarks, Finding, Reached, bookmark_of, first_start
 
 _MOST_TICKETS = 2_000  # more might not fit into a request to support
 

@@ -1,7 +1,5 @@
 """Puts together what finds alerts for staff and delivers them."""
 
-from __future__ import annotations
-
 from services.audit.wiring import Audit
 from services.status.alerts.api import alert_routes
 from services.status.alerts.conditions.jobs import ConditionRounds

@@ -1,7 +1,5 @@
 """Puts together what tells staff, customers and support what an incident means."""
 
-from __future__ import annotations
-
 from services.audit.replay.replica import JournalReplica
 from services.status.impact.api import impact_routes
 from services.status.impact.portal_api import own_incident_routes

@@ -1,7 +1,5 @@
 """Puts together the public page: its history, its files, its web server and its subscribers."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from functools import partial

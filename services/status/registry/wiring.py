@@ -1,7 +1,5 @@
 """Puts together the routes with which staff declare things, and the tasks that keep them informed."""
 
-from __future__ import annotations
-
 import asyncio
 from functools import partial
 

@@ -1,7 +1,5 @@
 """What the groups of the status service share, and where each adds its tasks and routes."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -10,9 +8,7 @@ from sqlalchemy import Engine
 
 from services.status.runtime.tasks import Tasks
 from services.status.settings import StatusSettings
-from shared.database import (
-    Clock,
-)
+from shared.database import Clock
 from shared.restore.new_database import NewDatabaseGate
 from shared.settings import KafkaSettings
 from shared.web.peer_client import PeerClient

@@ -1,7 +1,5 @@
 """The status service's background tasks, and what happens when one of them fails."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from functools import partial

@@ -24,11 +24,7 @@ from services.support.settings import SupportSettings
 from services.support.tables import addresses, contacts, messages, tickets
 from services.support.tickets.participants.recipient import BY_CUSTOMER, find_requester_email
 from services.support.tickets.participants.thread_emails import find_emails_naming, read_thread_emails
-from services.support.tickets.ticket_events import (
-    email_origin,
-    lock_current_ticket,
-    update_ticket,
-)
+from services.support.tickets.ticket_events import email_origin, lock_current_ticket, update_ticket
 from shared.database import Clock, lock_name
 
 _MAX_SUGGESTIONS = 10

@@ -1,7 +1,5 @@
 """Previews an import of outages and publishes it, both through the status service. Instants are in ms."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from hashlib import sha256
 from typing import Literal

@@ -1,7 +1,5 @@
 """What a former monitor observed. Instants are in ms, and spans are half-open."""
 
-from __future__ import annotations
-
 from msgspec import Struct
 
 from garant.events import DowntimeCorrected, ImportBatch, State

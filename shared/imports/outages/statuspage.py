@@ -19,11 +19,7 @@ from garant.time import FIRST_YEAR, LAST_YEAR, format_instant
 from shared.imports.outages.entries import Entry, join_entries
 from shared.imports.outages.problems import MESSAGES, ImportRefused, Problem
 from shared.imports.outages.spans import ObservedSpan
-from shared.imports.outages.statuspage_json import (
-    StatuspageIncident,
-    find_listing_date,
-    read_incidents,
-)
+from shared.imports.outages.statuspage_json import StatuspageIncident, find_listing_date, read_incidents
 from shared.imports.outages.targets import KnownTargets
 from shared.locales.durations import format_downtime
 

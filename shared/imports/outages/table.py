@@ -19,11 +19,7 @@ from msgspec.structs import replace
 from garant.events import State
 from garant.text import blank_unprintable
 from shared.imports.outages.entries import Entry, end_log_entries, join_entries
-from shared.imports.outages.incidents import (
-    convert_incident,
-    find_misleading_headers,
-    lists_incidents,
-)
+from shared.imports.outages.incidents import convert_incident, find_misleading_headers, lists_incidents
 from shared.imports.outages.problems import ImportRefused, Problem
 from shared.imports.outages.spans import ObservedSpan
 from shared.imports.outages.statuspage import read_statuspage

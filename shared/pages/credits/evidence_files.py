@@ -1,7 +1,5 @@
 """Fetches a customer's evidence file from the status service, which builds, caches and signs it."""
 
-from __future__ import annotations
-
 import re
 from typing import NamedTuple
 

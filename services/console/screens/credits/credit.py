@@ -34,12 +34,7 @@ from services.console.screens.credits.screen import SCREEN, read_reason, release
 from services.console.staff.request import RequestContext, StaffRequest
 from shared.calendar import day_start, local_date
 from shared.pages.credits.evidence_files import evidence_download, request_evidence
-from shared.pages.credits.explanation import (
-    add_explanation,
-    address_of,
-    name_entry,
-    read_last_revision,
-)
+from shared.pages.credits.explanation import add_explanation, address_of, name_entry, read_last_revision
 from shared.terms.credit_periods import limit_document_dates, period_dates
 from shared.user_input.dates import read_date
 from shared.web.refusals import ignore_refusal

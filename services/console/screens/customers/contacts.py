@@ -83,7 +83,7 @@ def remove_contact(request: StaffRequest, account: str, contact: str) -> Respons
 
 
 @SCREEN.post("/{account}/contacts/{contact}/erase", Role.SUPPORT)
-def erase_contact(request: StaffRequest, account: str, contact: str) -> Response:
+def erase_contact(request: StaffRequest, contact: str) -> Response:
     """Previews the erasure of the contact's personal data, and erases it once that is confirmed."""
     return _erase(request, {"contact": contact})
 

@@ -43,12 +43,7 @@ from services.console.staff.request import RequestContext, StaffRequest
 from shared.imports.customers.columns import COLUMNS, DATE_COLUMNS, FIELDS, PLAN_COLUMN
 from shared.imports.customers.mapping import ColumnsUnclear, SheetColumns
 from shared.imports.customers.remembered import fetch_options
-from shared.imports.customers.run_import import (
-    PreviewOutdated,
-    Services,
-    apply_import,
-    preview_import,
-)
+from shared.imports.customers.run_import import PreviewOutdated, Services, apply_import, preview_import
 from shared.imports.customers.sheet import read_mapped_sheet
 from shared.imports.customers.targets import has_targets
 from shared.terms.plan_names import sells_plans

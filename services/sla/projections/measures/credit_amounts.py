@@ -18,11 +18,7 @@ from garant.terms import BUILT_IN, CreditTerms, Exact
 from garant.time import DAY
 from services.sla.projections.measures.availability import SubscriptionView
 from services.sla.projections.measures.spans import by_date
-from services.sla.projections.measures.subscriptions import (
-    daily_rate,
-    days_in_service,
-    term_days,
-)
+from services.sla.projections.measures.subscriptions import daily_rate, days_in_service, term_days
 from services.sla.projections.measures.timeline import NEVER
 from shared import calendar
 from shared.terms.versions import TermsVersion

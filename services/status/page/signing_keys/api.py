@@ -1,7 +1,5 @@
 """The routes that list, replace and restore the keys that sign evidence."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 from fastapi import APIRouter, Body

@@ -18,13 +18,7 @@ from garant.time import DAY, MINUTE
 from services.sla.projections.measures.timeline import NEVER
 from services.status.page.content.model import Site, StatusChange
 from services.status.page.subscribers.announcements import Announcement, UpsAndDowns
-from services.status.page.subscribers.bookmarks import (
-    Bookmarks,
-    Finding,
-    Reached,
-    TargetAlerted,
-    bookmark_of,
-)
+from services.status.page.subscribers.bookmarks import Bookmarks, Finding, Reached, TargetAlerted, bookmark_of
 from services.status.page.subscribers.pacing import (
     SETTLED_MS,
     down_sort,

@@ -10,11 +10,7 @@ from collections.abc import Iterable, Iterator
 from fastapi import APIRouter, Response
 from msgspec.structs import astuple
 
-from garant.client.status.targets import (
-    CorrectionResponse,
-    ExclusionResponse,
-    PreviewedCredit,
-)
+from garant.client.status.targets import CorrectionResponse, ExclusionResponse, PreviewedCredit
 from garant.errors import Conflict, InvalidRequest, NotFound
 from garant.events import DowntimeCorrected, DowntimeExcluded, ExclusionWithdrawn
 from garant.terms import Terms
@@ -28,10 +24,7 @@ from services.sla.projections.measures.timeline import Exclusion, Timeline, Time
 from services.status.page.history.component_states import public_id
 from services.status.page.history.projection import PageProjection, ProjectionState
 from services.status.registry.targets.api import TargetId
-from services.status.registry.targets.target_view import (
-    TargetViews,
-    describe_exclusion,
-)
+from services.status.registry.targets.target_view import TargetViews, describe_exclusion
 from services.status.runtime.event_publisher import (
     EventPublisher,
     confirm_applied,
@@ -40,11 +33,7 @@ from services.status.runtime.event_publisher import (
 )
 from shared.calendar import local_date
 from shared.clock import Clock
-from shared.requests.status.targets import (
-    DryRun,
-    NewCorrection,
-    NewExclusion,
-)
+from shared.requests.status.targets import DryRun, NewCorrection, NewExclusion
 from shared.topics import UPTIME_CHANGES
 from shared.web.api import AnyId, IdempotencyKey
 

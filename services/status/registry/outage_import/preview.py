@@ -1,7 +1,5 @@
 """Plans an import of outages on the present history, and previews the credits that it would cause."""
 
-from __future__ import annotations
-
 import secrets
 from collections.abc import Iterator, Mapping, Sequence
 

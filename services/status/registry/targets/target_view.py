@@ -9,10 +9,7 @@ from typing import Literal
 from msgspec import Struct
 from msgspec.structs import asdict, replace
 
-from garant.client.status.targets import (
-    ExclusionResponse,
-    UptimeStatus,
-)
+from garant.client.status.targets import ExclusionResponse, UptimeStatus
 from garant.errors import NotFound
 from garant.events import Check, TargetConfigured, TargetDeclared
 from garant.time import DAY, MINUTE, SECOND

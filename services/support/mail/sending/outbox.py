@@ -19,12 +19,7 @@ from garant.time import HOUR
 from services.support.mail.reading.attachments import list_attachments
 from services.support.mail.reading.parse_email import parse_email
 from services.support.mail.sending.bounces import new_return_token
-from services.support.mail.sending.packed_emails import (
-    NO_DATA,
-    read_emails,
-    unpack_dependants,
-    unpack_emails,
-)
+from services.support.mail.sending.packed_emails import NO_DATA, read_emails, unpack_dependants, unpack_emails
 from services.support.mail.sending.shared_files import delete_unused_files, digest_files, store_files
 from services.support.mail.writing.brand_email import brand_email, read_brand
 from services.support.mail.writing.compose_email import Email, compose_email, compose_without_files

@@ -1,7 +1,5 @@
 """Writes an email to members of staff."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

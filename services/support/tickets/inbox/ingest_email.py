@@ -22,11 +22,7 @@ from services.support.mail.reading.severity import parse_severity
 from services.support.mail.reading.threads import find_linked_ticket, link_automated_thread, link_message
 from services.support.mail.sending.outbox import is_own_message
 from services.support.mail.sending.record_bounce import record_bounce
-from services.support.people.sign_in.links import (
-    find_quoted_links,
-    revoke_links,
-    revoke_unemailed_links,
-)
+from services.support.people.sign_in.links import find_quoted_links, revoke_links, revoke_unemailed_links
 from services.support.people.staff.recipients import without_removed_staff
 from services.support.settings import SupportSettings
 from services.support.tables import ERASED, ERASURES, outgoing_emails
