@@ -1,4 +1,4 @@
-"""Runs the `garant` of commit 06bff0f3 for `write_fixture.py`, and talks to it as its users did."""
+"""Runs the `garant` of commit 06bff0f3 for `write_format1_fixture.py`, and talks to it as its users did."""
 
 from __future__ import annotations
 

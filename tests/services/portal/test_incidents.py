@@ -1,4 +1,4 @@
-"""Incidents and maintenance in the portal. test_portal_isolation.py tries other customers' ids."""
+"""Incidents and maintenance in the portal. test_isolation.py tries other customers' ids."""
 
 import os
 import re

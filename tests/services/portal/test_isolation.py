@@ -61,7 +61,7 @@ PAGES = {
 }
 """The portal's routes that need a session, each with the kind of `ids` that it takes."""
 NEW_TICKET_PAGES = {"GET /tickets/new", "POST /tickets/new"}
-"""These and their route in support are tried in test_portal_new_ticket.py."""
+"""These and their route in support are tried in test_new_ticket.py."""
 OPEN_PAGES = {
     "GET /static/brand/{name}",
     *("GET /live", "GET /ready", "GET /metrics", "MOUNT /static", "POST /language", "POST /sign-out"),

@@ -1,4 +1,4 @@
-"""Serves the public status page as a child of `garant run status`. See `runtime/public_process.py`."""
+"""Serves the public status page as a child of `garant run status`. See `page/server_process.py`."""
 
 from __future__ import annotations
 

@@ -20,7 +20,7 @@ from tests.kit.waiting import WITHIN_S, eventually
 from tests.services.console.kit.running import StartConsole, is_ready
 from tests.services.console.kit.support_alone import NOTHING
 
-HERE = Path(__file__).parent
+KIT = Path(__file__).parents[1] / "kit"
 UV = str(Path(sys.executable).with_name("uv"))
 
 
@@ -33,13 +33,13 @@ def ports() -> Iterator[tuple[int, int]]:
         "--python",
         sys.executable,
         "--with-requirements",
-        HERE / "identity_provider.txt",
+        KIT / "identity_provider.txt",
     ]
     command = [
         UV,
         "run",
         *packages,
-        HERE / "identity_provider.py",
+        KIT / "identity_provider.py",
         str(provider),
         f"http://127.0.0.1:{console}",
     ]
