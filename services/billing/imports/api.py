@@ -8,7 +8,7 @@ import json
 from collections import Counter
 from contextlib import suppress
 from hashlib import sha256
-from itertools import islice
+from itertools import islice, zip_longest
 from typing import Annotated, Any
 
 from fastapi import APIRouter, Query, Response
@@ -28,7 +28,7 @@ from garant.client.billing.imports import (
 from garant.client.billing.subscriptions import QuotaMismatchResponse
 from garant.events.codec import encode
 from services.billing.customers.parties import InvoicingRules
-from services.billing.imports.contact_queue import list_contacts, queue_contacts, remove_queued, send_queued
+from services.billing.imports import contact_queue
 from services.billing.imports.plan_rows import ImportPlan, plan_import
 from services.billing.imports.preview_documents import preview_import
 from services.billing.imports.quota_check import check_quota
@@ -86,13 +86,17 @@ def import_routes(
         applied completely or not at all. Repeating the request changes nothing."""
         with write_transaction(engine) as connection:
             plan = import_rows(connection, body.rows, local_date(clock(), rules.zone), clock, partitions)
-            contacts = list_contacts(plan)
-            queued = queue_contacts(connection, contacts, clock) if contacts else None
-        with suppress(PeerAway):  # the contacts then stay in the queue
-            if queued and support and (found := asyncio.run(send_queued(engine, support, queued, contacts))):
+            contacts = contact_queue.list_contacts(plan)
+            queued = contact_queue.queue_contacts(connection, contacts, clock) if contacts else None
+        # An overdue entry shows that support hangs, and each batch would wait for the timeout again.
+        if queued and support and not contact_queue.read_overdue(engine, clock):
+            with suppress(PeerAway):  # the contacts then stay in the queue
+                found = asyncio.run(contact_queue.send_queued(engine, support, queued, contacts))
                 queued, rows = None, (one.result for one in plan.rows for _ in one.row.contacts)
-                for row, sent, contact in zip(rows, contacts, found, strict=True):
-                    if contact.outcome == "taken":  # another account got the address since the check
+                for row, sent, contact in zip_longest(rows, contacts, found):
+                    if contact is None:
+                        row.warnings.append(finding("contact_refused", "contacts", address=sent["address"]))
+                    elif contact.outcome == "taken":  # another account got the address since the check
                         values = {"address": sent["address"], "account": contact.account}
                         row.warnings.append(finding("contact_taken", "contacts", **values))
         return {"rows": describe_rows(plan), "handover": queued, "contacts": contacts}
@@ -100,7 +104,7 @@ def import_routes(
     @routes.delete("/contact-handovers/{handover}", status_code=204, response_class=Response)
     def finish(handover: AnyId) -> None:
         """Takes an import's contacts out of billing's queue, for a caller that has sent them to support."""
-        remove_queued(engine, handover)
+        contact_queue.remove_queued(engine, handover)
 
     @routes.get("/import-settings")
     def show_settings() -> ImportSettingsResponse:

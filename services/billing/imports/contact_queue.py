@@ -85,7 +85,7 @@ async def keep_sending_contacts(
 
 async def send_oldest(engine: Engine, support: PeerClient, clock: Clock) -> bool:
     """Sends the oldest entry. Returns False if there is none. Raises PeerAway if support is unreachable."""
-    left = await asyncio.to_thread(_read_oldest, engine, clock() - _LEFT_TO_REQUEST_MS)
+    left = await asyncio.to_thread(read_overdue, engine, clock)
     if left is None:
         return False
     with setting_aside(_QUEUE, left.handover):
@@ -93,8 +93,9 @@ async def send_oldest(engine: Engine, support: PeerClient, clock: Clock) -> bool
     return True
 
 
-def _read_oldest(engine: Engine, queued_by: int) -> Row[str, str] | None:
-    c = contact_handovers.c
+def read_overdue(engine: Engine, clock: Clock) -> Row[str, str] | None:
+    """The oldest entry that its own request has not sent in time, if there is one."""
+    c, queued_by = contact_handovers.c, clock() - _LEFT_TO_REQUEST_MS
     oldest = select(c.handover, c.contacts).where(c.queued_at <= queued_by).order_by(c.queued_at).limit(1)
     with read_transaction(engine) as connection:
         return connection.execute(oldest.where(is_not_set_aside(_QUEUE, c.handover))).first()

@@ -116,6 +116,7 @@ MESSAGES = QUESTIONS | {
         "with `garant subscription invoice-from`"
     ),
     "ambiguous_target": "several targets are named {target!r}; write one of their IDs: {targets}",
+    "contact_refused": "{address} was not added; correct the invalid contact in this file, and import again",
     "contact_taken": "{address} belongs to a contact of account {account}; remove it there or here",
     "unknown_plan": (
         "the terms have no plan {typed!r}; write one of theirs ({plans}), or leave the cell empty for none. "

@@ -238,7 +238,7 @@ def test_nothing_is_applied_while_a_service_is_away(vendor, away):
 
 
 def test_a_batch_that_fails_in_billing_leaves_nothing(vendor, monkeypatch):
-    monkeypatch.setattr("services.billing.imports.api.queue_contacts", lambda *_: 1 / 0)
+    monkeypatch.setattr("services.billing.imports.contact_queue.queue_contacts", lambda *_: 1 / 0)
     with pytest.raises(RequestRefused):
         vendor.apply(*WITH_CONTACTS)
     assert (subscriptions(), BILLING.get("/customers"), contacts()) == ({}, [], [])
@@ -282,6 +282,23 @@ def test_an_address_that_another_account_got_after_the_check_is_reported(vendor)
     taken = [one.values for one in row.warnings if one.code == "contact_taken"]
     assert taken == [{"address": "it@muster.example", "account": "B"}]
     assert contacts() == [("A-1", "Eva Muster", "eva@muster.example"), ("B", "", "it@muster.example")]
+
+
+def test_contacts_that_support_refuses_are_reported_and_do_not_count_as_waiting(vendor):
+    vendor.apply(SOLD, "S-1,A-1,1200,year,2026-02-01")
+    body = {"rows": [{"subscription": "S-1", "contacts": [{"address": "a,b@@c.ch"}]}]}
+    answer = BILLING.call(APPLY_IMPORT, body=body)
+    assert (answer.handover, contacts()) == (None, [])
+    assert "contact_refused" in str(answer.rows[0].model_dump()["warnings"])
+
+
+def test_an_import_does_not_wait_for_a_support_service_that_hangs(vendor):
+    with patch.object(PeerClient, "request", side_effect=PeerAway("away")) as request:
+        vendor.apply(*WITH_CONTACTS)
+        vendor.billing.clock.now += MINUTE
+        body = {"rows": [{"subscription": "S-1", "contacts": [{"address": "new@muster.example"}]}]}
+        assert BILLING.call(APPLY_IMPORT, body=body).handover is not None
+    assert request.call_count == 1
 
 
 async def test_a_program_may_send_waiting_contacts_itself(vendor):
