@@ -18,7 +18,7 @@ from kafka.errors import KafkaError
 from sqlalchemy.exc import DBAPIError, OperationalError
 
 from garant.errors import OperatorError
-from services.audit.replay.worker_processes import prepare_service_workers
+from services.audit.replay.worker_processes import prepare_service_workers, stop_service_workers
 from services.audit.wiring import Audit, TargetFacts
 from services.status.alerts.wiring import wire_alerts
 from services.status.api import build_api
@@ -113,6 +113,7 @@ async def _run(process: Process, config: PageConfig) -> None:
     try:
         await run_service(DATABASE, gate.guard(api), address, tasks.lasting, None, tasks.at_start)
     finally:
+        stop_service_workers()
         await registry.events.close()
 
 

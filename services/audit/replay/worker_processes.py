@@ -29,6 +29,7 @@ _SERVICE_MODULES = (
 )
 _NICE = 5
 """On a busy core a worker gets a third of the service's time, and not less, because a person waits for it."""
+_CHECK_MEMORY_S = 0.1
 _CUT_SHORT = "The status service's replay was cut short. Check its memory limit."
 _FEWER_PROCESSES = "If the memory was full, choose fewer --processes."
 _is_service = False
@@ -45,6 +46,12 @@ def prepare_service_workers() -> None:
     global _is_service
     _is_service = True
     _start_fork_server(())
+
+
+def stop_service_workers() -> None:
+    """Ends the running tasks. The threads that wait for them would keep the process from exiting."""
+    for worker in multiprocessing.active_children():
+        worker.terminate()
 
 
 def _start_fork_server(modules: Sequence[str]) -> Any:
@@ -87,7 +94,9 @@ def run_tasks[T](
                 process.start()
                 sender.close()
                 running[receiver] = number, process
-            for receiver in cast("list[Connection]", wait(list(running))):
+            if _is_service and spare_bytes() == 0:  # each worker has a limit, but together they can exceed it
+                raise ProcessKilled(_CUT_SHORT)
+            for receiver in cast("list[Connection]", wait(list(running), _CHECK_MEMORY_S)):
                 number, process = running[receiver]
                 try:
                     result, error = receiver.recv()

@@ -8,9 +8,12 @@ import os
 import signal
 import subprocess
 import sys
+import time
 import warnings
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from functools import partial
+from unittest.mock import Mock
 
 import pytest
 
@@ -19,6 +22,7 @@ from services.audit.replay import worker_processes
 from services.audit.replay.partition_replay import replay_partitions
 from services.audit.replay.worker_processes import ProcessKilled, run_tasks
 from services.sla.projections.engine.sla_projection import JournalCorrupted
+from tests.kit.waiting import eventually
 from tests.services.audit.kit.example_journal import JournalInMemory
 from tests.services.sla.kit.story import Story, close_month, corrected, november
 
@@ -122,3 +126,20 @@ def test_a_worker_of_a_service_gets_only_the_memory_that_the_container_has_left(
         pytest.raises(ProcessKilled, match="Check its memory limit"),
     ):
         list(run_tasks([_allocate]))  # only a forked worker has the made-up limit
+
+
+def test_the_workers_of_a_service_are_stopped_when_together_they_fill_its_container(monkeypatch) -> None:
+    monkeypatch.setattr(worker_processes, "_is_service", True)
+    monkeypatch.setattr(worker_processes, "_NICE", 0)
+    monkeypatch.setattr(worker_processes, "spare_bytes", Mock(side_effect=[2**29, 2**28, 0]))
+    with pytest.raises(ProcessKilled, match="Check its memory limit"):
+        list(run_tasks([partial(map, time.sleep, [3_600])] * 2, 2))
+    assert multiprocessing.active_children() == []
+
+
+def test_a_service_that_stops_does_not_wait_for_its_workers() -> None:
+    with ThreadPoolExecutor(1) as threads:
+        waiting = threads.submit(list, run_tasks([partial(map, time.sleep, [3_600])], 2))
+        eventually(multiprocessing.active_children)
+        worker_processes.stop_service_workers()
+        assert isinstance(waiting.exception(), ProcessKilled)
