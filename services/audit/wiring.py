@@ -47,7 +47,6 @@ class Audit:
         self.budgets = BudgetBook(self.replica)
         self._evidence = EvidenceBuilder(kafka, self.replica)
         self.changes = RecentChanges(kafka, clock)
-        self._explanations = CreditExplanations(kafka)
 
     def list_tasks(self) -> dict[str, Task]:
         return {
@@ -71,7 +70,7 @@ class Audit:
             account_budget_routes(replica, clock),
             budget_routes(self.budgets, targets.name),
             evidence_routes(self._evidence, sign, page_url),
-            explanation_routes(self._explanations),
+            explanation_routes(CreditExplanations(self._kafka)),
             gap_routes(self._kafka, clock),
         ]
 
@@ -82,5 +81,5 @@ class Audit:
             account_routes(replica, clock, None, targets.name, targets.read_spans, targets.is_gone),
             account_budget_routes(replica, clock),
             portal_evidence_routes(self._evidence, sign, page_url),
-            portal_explanation_routes(self._explanations),
+            portal_explanation_routes(CreditExplanations(self._kafka)),  # so that staff need not wait
         ]

@@ -62,12 +62,13 @@ class RecentChanges:
                 await asyncio.wait_for(self._news.wait(), _WAIT_S)
         if self._follower.problem or not self._follower.caught_up:
             raise Unavailable(self._follower.problem or "The status service is starting or stopping.")
-        return Changes(subjects=self._find(cursor), cursor=msgspec.json.encode(self._positions).decode())
+        offsets = (str(offset) for _, offset in sorted(self._positions.items()))
+        return Changes(subjects=self._find(cursor), cursor=".".join(offsets))
 
     def _find(self, cursor: str) -> list[str]:
         known: dict[str, int] = {}
-        with suppress(msgspec.DecodeError):
-            known = msgspec.json.decode(cursor, type=dict[str, int])
+        with suppress(ValueError):
+            known = dict(zip(sorted(self._positions), map(int, cursor.split(".")), strict=True))
         changed = {name.partition("/")[0] for name, last in self._last.items() if last >= known.get(name, 0)}
         return sorted({subject for topic, subject in SUBJECTS.items() if topic.name in changed})
 

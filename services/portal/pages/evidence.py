@@ -22,6 +22,9 @@ def show(request: CustomerRequest, since: int = 0) -> Response:
 def download(request: CustomerRequest, since: int = 0) -> Response:
     since = since or request.now
     task = request_evidence(request.status, GET_OWN_EVIDENCE, request.account, request.now - since, wait=True)
-    if task.evidence is None:
-        return request.redirect(f"/evidence?since={since}")
-    return evidence_download(request.account, task.evidence)
+    if task.evidence:
+        return evidence_download(request.account, task.evidence)
+    response = request.render("evidence.html", task=task, since=since)
+    if not task.problem:  # another instance of the status service may have built the file that was offered
+        response.headers["Refresh"] = f"0; url=/evidence/file?since={since}"
+    return response

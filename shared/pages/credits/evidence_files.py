@@ -9,7 +9,7 @@ from garant.client import RequestRefused, ServiceClient
 from garant.client.endpoint import Endpoint
 from garant.client.status.evidence import SignedEvidence
 from garant.client.tokens import TokenMissing
-from garant.time import SECOND, format_instant
+from garant.time import HOUR, SECOND, format_instant
 
 _TIMEOUT_S = 60.0
 
@@ -24,9 +24,9 @@ class EvidenceTask(NamedTuple):
 def request_evidence(
     status: ServiceClient, endpoint: Endpoint[SignedEvidence | None], account: str, waited_ms: int, wait: bool
 ) -> EvidenceTask:
-    """Asks for a file with everything that was recorded before the person's first request, `waited_ms` ago.
-    With `wait`, waits briefly for it. The file is unsigned if the status service cannot sign."""
-    waited_s = waited_ms / SECOND + 1 if waited_ms > 0 else 0  # a second for the request to arrive
+    """Asks for a file with everything that was recorded before the person's first request, `waited_ms` ago
+    but at most an hour. With `wait`, waits briefly for it. The file is unsigned if status cannot sign."""
+    waited_s = min(waited_ms, HOUR) / SECOND + 1 if waited_ms > 0 else 0  # 1 s for the request to arrive
     try:
         return EvidenceTask(
             status.call(

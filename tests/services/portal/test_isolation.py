@@ -296,7 +296,7 @@ def test_pages_show_only_the_own_account_and_find_no_id_of_another(services, ids
     eventually(lambda: "hx-get" not in portal.get(explanation).text)
     assert "Verified" in portal.get(explanation).text
     assert "Component 1" not in portal.get(explanation).text  # it has the id that the overview shows
-    eventually(lambda: portal.get("/evidence/file").status_code == 200)
+    eventually(lambda: "content-disposition" in portal.get("/evidence/file").headers)
     for route, kind in PAGES.items():
         for values in ids["A-1"][kind]:
             method, path = fill(route, values)

@@ -118,7 +118,7 @@ async def test_two_instances_in_turn_miss_nothing_and_come_to_rest(start):
     assert told[1:] == [[], [], []]
 
 
-@pytest.mark.parametrize("cursor", ["", "nonsense", '{"ticket.events/0": "x"}'])
+@pytest.mark.parametrize("cursor", ["", "nonsense", "9.x", "9.9.9"])
 async def test_without_a_good_cursor_every_subject_with_events_is_told(start, cursor):
     recent, _ = await start(tickets=3)
     assert (await recent.wait(cursor)).subjects == ["tickets"]
