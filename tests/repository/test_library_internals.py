@@ -159,10 +159,6 @@ USES = {
         "tests/shared/kafka/test_topic_reader.py",
     ),
 }
-STANDARD_LIBRARY = {
-    "services/audit/replay/worker_processes.py": {"_forkserver", "_resource_tracker", "_stop"},
-}
-"""Python cannot be pinned; tests/services/audit stops real helper processes."""
 
 DOCUMENTED = {"_replace", "_asdict", "_fields", "_make", "_mapping", "_exit"}
 """Public in spite of their underscore: of named tuples, SQLAlchemy's rows, and `os`."""
@@ -219,7 +215,7 @@ def digest_of(code: tuple[str, ...]) -> str:
 
 def test_every_use_of_internals_is_listed() -> None:
     found = {source.path: names for source in read_product() if (names := find_internals(source))}
-    assert found == {path: set(use.names.split()) for path, use in USES.items()} | STANDARD_LIBRARY
+    assert found == {path: set(use.names.split()) for path, use in USES.items()}
 
 
 @pytest.mark.parametrize(

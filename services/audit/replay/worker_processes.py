@@ -8,7 +8,6 @@ import resource
 import signal
 import traceback
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import suppress
 from multiprocessing import forkserver
 from multiprocessing.connection import Connection, wait
 from typing import Any, cast
@@ -61,10 +60,6 @@ def _start_fork_server(modules: Sequence[str]) -> Any:
     context = multiprocessing.get_context("forkserver")
     context.set_forkserver_preload(list(_SERVICE_MODULES if _is_service else modules))
     forkserver.ensure_running()
-    if _is_service:
-        with suppress(OSError):  # the workers inherit the server's priority
-            server = cast("Any", forkserver)._forkserver._forkserver_pid
-            os.setpriority(os.PRIO_PROCESS, server, os.getpriority(os.PRIO_PROCESS, 0) + _NICE)
     return context
 
 
@@ -120,11 +115,12 @@ def run_tasks[T](
             process.join()
 
 
-def _run_task(task: Task[Any], results: Connection, is_limited: bool) -> None:
+def _run_task(task: Task[Any], results: Connection, gives_way: bool) -> None:
     logs.configure()
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # Ctrl-C reaches the first process, which ends this one
+    os.nice(_NICE if gives_way else 0)
     # At the container's limit the service would be killed, too.
-    if is_limited and (spare := spare_bytes()) is not None:
+    if gives_way and (spare := spare_bytes()) is not None:
         resource.setrlimit(resource.RLIMIT_DATA, (spare + 1, spare + 1))  # Linux ignores a limit of 0
     try:
         for result in task():

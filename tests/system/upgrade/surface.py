@@ -119,7 +119,7 @@ def _routes() -> Things:
     yield from api_routes("support", _build("services.support.api:build_api", settings=support).openapi())
     yield from api_routes("status", status.openapi())
     with tempfile.TemporaryDirectory() as home:
-        pages = _build("services.console.app:build_app", settings=console, kafka=kafka, home=Path(home))
+        pages = _build("services.console.app:build_app", settings=console, home=Path(home))
     for service, app in {
         "console": pages,
         "page": _build("services.status.page.subscribers.forms:build_forms"),

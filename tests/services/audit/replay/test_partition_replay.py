@@ -130,7 +130,6 @@ def test_a_worker_of_a_service_gets_only_the_memory_that_the_container_has_left(
 
 def test_the_workers_of_a_service_are_stopped_when_together_they_fill_its_container(monkeypatch) -> None:
     monkeypatch.setattr(worker_processes, "_is_service", True)
-    monkeypatch.setattr(worker_processes, "_NICE", 0)
     monkeypatch.setattr(worker_processes, "spare_bytes", Mock(side_effect=[2**29, 2**28, 0]))
     with pytest.raises(ProcessKilled, match="Check its memory limit"):
         list(run_tasks([partial(map, time.sleep, [3_600])] * 2, 2))
