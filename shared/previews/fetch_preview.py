@@ -70,10 +70,12 @@ def mark_held(billing: ServiceClient, preview: CreditPreview) -> CreditPreview:
             needs_claim, is_expired = unclaimed[one.credit] is not None, unclaimed[one.credit] == "expired"
         payable = int(parse_amount(answer.payable.get(one.credit, "0"))) if one.before else 0
         # A credit that needs a claim uses up the limits when it is booked, but is held only once claimed.
-        needs_review = (one.is_due_to_gaps or one.is_imported or not one.is_promised) and one.after > 0
+        is_new = one.after > parse_amount(answer.released.get(one.credit, "0"))
+        needs_review = (one.is_due_to_gaps or one.is_imported or not one.is_promised) and is_new
         is_held = (one.credit in held or needs_review) and not needs_claim
         marked = replace(one, held=is_held, needs_claim=needs_claim, is_expired=is_expired, payable=payable)
-        changes.append(replace(marked, deducted=int(parse_amount(answer.deducted.get(one.credit, "0")))))
+        deducted = int(parse_amount(answer.deducted.get(one.credit, "0")))
+        changes.append(replace(marked, deducted=deducted, is_imported=one.is_imported and is_new))
     return replace(preview, changes=changes, knows_holds=True)
 
 

@@ -301,6 +301,7 @@ class LimitPreviewResponse(Answer):
         description="For each credit that the request would lower, the amount that the customer has already "
         "received",
     )
+    released: dict[str, str] = Field(default={}, description="The total that staff have released, by credit")
 
 
 LIST_CREDITS = Endpoint("GET", "/credits", list[BookedCreditResponse])

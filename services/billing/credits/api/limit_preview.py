@@ -15,6 +15,7 @@ from garant.client.billing.credits import LimitPreviewResponse
 from garant.money import Amount, format_amount, parse_amount
 from services.billing.credits.balances import CreditBalance, LedgerEntry, compute_balances
 from services.billing.credits.holds.imported import find_imported, list_paid_before
+from services.billing.credits.holds.reasons import read_released_totals
 from services.billing.credits.holds.unpromised import find_unpromised
 from services.billing.credits.ledger import CHECK_OF_ENTRY, IS_HELD, read_entries
 from services.billing.credits.limits import CreditLimits, GrantedToday, check_limits
@@ -48,7 +49,9 @@ def limit_preview_routes(engine: Engine, limits: CreditLimits, clock: Clock) -> 
             declined = {after.credit for _, after in revised if after.decline_reason and after.open > 0}
             raised = {credit for _, credit, _, amount in body.revisions if parse_amount(amount) > 0}
             held += find_unpromised(connection, raised)
+            released = read_released_totals(connection, set(map(credit_subscription, body.conditions)))
             return LimitPreviewResponse(
+                released={one: format_amount(released[one]) for one in body.conditions if one in released},
                 deducted={one.credit: format_amount(one.used + one.settled) for one in balances},
                 held=sorted({*held, *(declined & raised)}),
                 unpublished_events=EVENT_OUTBOX.count_unsent(connection)[0],

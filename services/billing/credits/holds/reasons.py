@@ -41,18 +41,18 @@ def find_review_reasons(
         "unmeasured": rest_on_gaps(connection, credits, terms),
     }
     reasons = [next((why for why in found if found[why][n]), None) for n in range(len(credits))]
-    released = _read_released_totals(connection, credits) if any(reasons) else {}
+    released = read_released_totals(connection, {one.subscription for one in credits}) if any(reasons) else {}
     return [
         reason if credit.total > released.get(credit.credit, 0) else None
         for credit, reason in zip(credits, reasons, strict=True)
     ]
 
 
-def _read_released_totals(connection: Connection, credits: Sequence[Credit]) -> dict[str, int]:
+def read_released_totals(connection: Connection, subscriptions: set[str]) -> dict[str, int]:
     c, entry = releases.c, ledger_entries.c
     query = (
         select(c.credit, func.max(entry.total))
         .join_from(releases, ledger_entries, c.through_entry == entry.sequence)
-        .where(c.subscription.in_({one.subscription for one in credits}))
+        .where(c.subscription.in_(subscriptions))
     )
     return dict(connection.execute(query.group_by(c.credit)).all())

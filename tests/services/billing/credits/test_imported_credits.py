@@ -4,11 +4,12 @@ A day of the subscription costs CHF 100, and an import in January 2027 covers No
 """
 
 from datetime import date
+from types import SimpleNamespace
 
 import pytest
 
 from cli.outages.credit_report import print_credits
-from garant.events import Credit
+from garant.events import Credit, DowntimeExcluded, ExclusionWithdrawn
 from services.audit.previews.credit_preview import preview_partition
 from services.billing.credits.api.limit_preview import limit_preview_routes
 from services.billing.credits.holds.imported import mark_imported
@@ -18,6 +19,7 @@ from services.sla.runtime import imported_credits
 from services.sla.runtime.imported_credits import find_imported
 from shared.database import write_transaction
 from shared.kafka.publish import publish_events
+from shared.previews.fetch_preview import mark_held
 from tests.cli.kit.commands import garant, refusal
 from tests.services.billing.kit.basics import ON_BOTH, credit, lines
 from tests.services.billing.kit.credits_only import program  # noqa: F401
@@ -216,3 +218,21 @@ async def test_an_import_that_only_fills_a_months_gaps_does_not_lift_its_hold(to
         await sla.until(lambda: b'"revision":2' in b"".join(published(topics)))
         await wait_for(lambda: has_review("imported"))
     assert [one.revision for one in billing.read(read_entries, "S-1")] == [1]
+
+
+@pytest.mark.parametrize(("outages", "is_held"), [([SHORT], False), ([SHORT, SECOND], True)])
+def test_a_preview_announces_no_hold_for_what_staff_have_released_before(vendor, http, outages, is_held):
+    vendor.release(MONTH)
+    november, now = (instant("2026-11-01 00:00"), instant("2026-12-01 00:00")), instant(NOW)
+    vendor.record(DowntimeExcluded("X-1", "app", *november, "attack", "olga", now), *history(*outages))
+    withdrawn = ExclusionWithdrawn("X-1", "app", "olga", instant("2027-01-10 12:01"))
+    preview = preview_partition(vendor.story.projection, [withdrawn], withdrawn.at)
+    http.app.include_router(limit_preview_routes(vendor.engine, vendor.limits, vendor.clock))
+
+    def call(endpoint, body):
+        return endpoint.read(http.post(endpoint.path, json=body).json())
+
+    (change,) = mark_held(SimpleNamespace(call=call), preview).changes
+    vendor.record(withdrawn)
+    assert bool(vendor.held_amounts()) == is_held
+    assert (change.before, change.held, change.is_imported) == (0, is_held, is_held)
