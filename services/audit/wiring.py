@@ -70,16 +70,16 @@ class Audit:
             account_budget_routes(replica, clock),
             budget_routes(self.budgets, targets.name),
             evidence_routes(self._evidence, sign, page_url),
-            explanation_routes(CreditExplanations(self._kafka)),
+            explanation_routes(CreditExplanations(self._kafka, replica)),
             gap_routes(self._kafka, clock),
         ]
 
     def list_portal_routes(self, targets: TargetFacts, sign: Sign, page_url: str) -> list[APIRouter]:
         """The routes that answer with one customer's own data."""
         replica, clock = self.replica, self._clock
-        return [
+        return [  # with explanations of their own, so that staff never wait for customers
             account_routes(replica, clock, None, targets.name, targets.read_spans, targets.is_gone),
             account_budget_routes(replica, clock),
             portal_evidence_routes(self._evidence, sign, page_url),
-            portal_explanation_routes(CreditExplanations(self._kafka)),  # so that staff need not wait
+            portal_explanation_routes(CreditExplanations(self._kafka, replica)),
         ]

@@ -29,7 +29,7 @@ from shared.web.api import Check, Health, add_health, guard_bodies, guarded, new
 from shared.web.api_document import Problem
 from shared.web.batch import batch_routes
 
-_DESCRIPTION = """What staff write on the status page, and the webhooks that changes are posted to.
+_DESCRIPTION = """The status page, what staff declare, and answers from the journal, such as explanations.
 
 Texts are plain text by language; where a language is missing, English is shown, or else another one. Requests
 that create something answer 201, or 200 when they are repeated with the same `Idempotency-Key`. The same key

@@ -33,8 +33,6 @@ class EvidenceBuilder:
     def __init__(self, kafka: KafkaSettings, replica: JournalReplica) -> None:
         self._kafka, self._replica = kafka, replica
         self._builds = BackgroundTasks[_Build]("evidence", _KEPT_MOST, 1)
-        self._changed_at = 0.0
-        replica.listen(self._note_change)
 
     def get(self, account: str, waited_s: float = 0, wait: bool = True) -> Evidence | None:
         """Returns the account's unsigned evidence file, or None while it is being built. A caller that polls
@@ -53,10 +51,7 @@ class EvidenceBuilder:
         return build.evidence
 
     def _is_current(self, began: float) -> bool:
-        return self._replica.problem is None and began > self._changed_at
-
-    def _note_change(self, *_: object) -> None:
-        self._changed_at = monotonic()
+        return self._replica.problem is None and began > self._replica.changed_at
 
     def _build(self, account: str, build: _Build) -> None:
         build.began = monotonic()

@@ -1,7 +1,8 @@
 """Computes credit explanations in the background: what happened, and a replay that proves the amount.
 
 Both run in separate processes, so that they do not slow down the status page. An explanation is cached only
-briefly, because a correction can change its figures without causing a new revision.
+briefly and until the journal grows, because a correction can change its figures without causing a new
+revision.
 """
 
 from __future__ import annotations
@@ -11,6 +12,7 @@ from time import monotonic
 
 from garant.client.status.explanations import Explanation
 from services.audit.explanations.quick_explanation import explain_progressively
+from services.audit.replay.replica import JournalReplica
 from shared.runtime.background_tasks import BackgroundTask, BackgroundTasks
 from shared.settings import KafkaSettings
 
@@ -30,8 +32,8 @@ class ExplanationTask(BackgroundTask):
 class CreditExplanations:
     """Runs the requested credit explanations in the background, and caches them briefly."""
 
-    def __init__(self, kafka: KafkaSettings) -> None:
-        self._kafka = kafka
+    def __init__(self, kafka: KafkaSettings, replica: JournalReplica) -> None:
+        self._kafka, self._replica = kafka, replica
         self._tasks = BackgroundTasks[ExplanationTask]("explanation", _KEPT_MOST, _AT_A_TIME)
 
     def explain(
@@ -43,7 +45,8 @@ class CreditExplanations:
         A request that waits also gets a recent failure, instead of starting anew. Otherwise polls that
         alternate between two instances might never see the failure."""
         known = self._tasks.find(key := (account, credit, revision))
-        is_old = known is not None and monotonic() - known.ended_at > _FRESH_S
+        fresh_since = max(monotonic() - _FRESH_S, 0 if after else self._replica.changed_at)
+        is_old = known is not None and known.ended_at < fresh_since
         if known and known.problem and wait and not is_old:
             return known
         return self._tasks.request(

@@ -10,6 +10,7 @@ from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from sys import intern
+from time import monotonic
 
 import structlog
 from msgspec import Struct
@@ -55,6 +56,7 @@ class JournalReplica:
         """The account of the first ticket that was received at each instant."""
         self._sharing: dict[int, set[str]] = {}
         self._listeners: list[Listener] = []
+        self.changed_at = 0.0  # when the last entry was applied, in seconds of `monotonic`
 
     def listen(self, listener: Listener) -> None:
         """Calls `listener` for every entry that is applied from now on, including replayed entries. Readers
@@ -103,6 +105,7 @@ class JournalReplica:
             self._notify(history, entry, emitted)
 
     def _notify(self, history: History, entry: DecodedEntry | None, emitted: Sequence[EmittedEvent]) -> None:
+        self.changed_at = monotonic()
         for listener in self._listeners:
             try:
                 listener(history, entry, emitted)

@@ -92,7 +92,9 @@ class LiveUpdates:
                 changes = await asyncio.to_thread(STATUS.call, GET_CHANGES, after=cursor, timeout_s=5)
             except OperatorError as error:
                 if not is_away:
-                    log.warning("console.kafka.away", error=str(error), next="pages are reloaded each minute")
+                    log.warning(
+                        "console.changes.away", error=str(error), next="pages are reloaded each minute"
+                    )
                 is_away = True
             else:
                 cursor, is_away = changes.cursor, False

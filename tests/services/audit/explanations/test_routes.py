@@ -16,6 +16,7 @@ from garant.events import DowntimeCorrected, DowntimeExcluded, MaintenanceAnnoun
 from garant.time import HOUR, Instant, parse_instant
 from services.audit.explanations import credit_explanations
 from services.audit.explanations.credit_explanations import CreditExplanations
+from services.audit.replay.replica import JournalReplica
 from shared.web.api import new_api
 from tests.cli.kit.commands import serve_api
 from tests.kit.waiting import WITHIN_S
@@ -53,10 +54,20 @@ def test_an_explanation_is_not_kept_for_long_or_for_a_new_revision(monkeypatch):
     monkeypatch.setattr(credit_explanations, "explain_progressively", lambda *_: [next(answers)])
     for module in ("services.audit.explanations.credit_explanations", "shared.runtime.background_tasks"):
         monkeypatch.setattr(f"{module}.monotonic", lambda: now[0])
-    explanations = CreditExplanations(None)
+    explanations = CreditExplanations(None, JournalReplica())
     for later, revision, found in ((0, 1, "before"), (15, 1, "before"), (1, 1, "after"), (0, 2, "revised")):
         now[0] += later
         assert explanations.explain(UPTIME, None, revision, None, True).found == found
+
+
+def test_a_new_request_after_a_change_of_the_journal_gets_a_new_explanation(monkeypatch):
+    answers, replica = iter(["before", "after"]), JournalReplica()
+    monkeypatch.setattr(credit_explanations, "explain_progressively", lambda *_: [next(answers)])
+    explanations = CreditExplanations(None, replica)
+    assert explanations.explain(UPTIME, None, 1, None, True).found == "before"
+    replica.apply(0, 0, journal(october_with_outages())[0].value)
+    assert explanations.explain(UPTIME, None, 1, 1, True).found == "before"  # a poll ends with what it began
+    assert explanations.explain(UPTIME, None, 1, None, True).found == "after"
 
 
 def test_a_poll_learns_of_a_failure_that_it_missed_and_a_reload_tries_again(monkeypatch):
@@ -67,14 +78,14 @@ def test_a_poll_learns_of_a_failure_that_it_missed_and_a_reload_tries_again(monk
         raise OperatorError(f"try {len(tries)}")
 
     monkeypatch.setattr(credit_explanations, "explain_progressively", fail)
-    explanations = CreditExplanations(None)
+    explanations = CreditExplanations(None, JournalReplica())
     assert [explanations.explain(UPTIME, None, 1, 0, True).problem for _ in range(2)] == ["try 1", "try 1"]
     explanations.explain(UPTIME, None, 1, 0, False)
     assert explanations.explain(UPTIME, None, 1, 0, True).problem == "try 2"
 
 
 def test_waiting_requests_leave_threads_for_the_other_routes(monkeypatch):
-    may_end, arrived, explanations = Event(), Semaphore(0), CreditExplanations(None)
+    may_end, arrived, explanations = Event(), Semaphore(0), CreditExplanations(None, JournalReplica())
     monkeypatch.setattr(credit_explanations, "explain_progressively", lambda *_: may_end.wait(WITHIN_S) * [])
     explain = explanations.explain
     explanations.explain = lambda *arguments: arrived.release() or explain(*arguments)

@@ -4,6 +4,7 @@ from services.audit.evidence.api import evidence_routes, portal_evidence_routes
 from services.audit.explanations.api import explanation_routes, portal_explanation_routes
 from services.audit.explanations.credit_explanations import CreditExplanations
 from services.audit.figures.api import gap_routes
+from services.audit.replay.replica import JournalReplica
 from shared.web.api import add_portal_routes
 from tests.services.console.kit.console import own_kafka
 
@@ -18,7 +19,9 @@ class CurrentKafka:
 
     def explain(self, *arguments):
         kafka = own_kafka()
-        explanations = self._by_kafka.setdefault((kafka.bootstrap, kafka.prefix), CreditExplanations(kafka))
+        explanations = self._by_kafka.setdefault(
+            (kafka.bootstrap, kafka.prefix), CreditExplanations(kafka, JournalReplica())
+        )
         return explanations.explain(*arguments)
 
 
