@@ -16,15 +16,7 @@ def wire_alerts(process: Process, page: Page, registry: Registry, audit: Audit) 
     settings, engine, support, clock = process.settings, process.engine, process.support, process.clock
     projection, monitors, tasks = page.projection, registry.monitors, process.tasks
     rounds = ConditionRounds(
-        settings,
-        engine,
-        support,
-        projection,
-        registry.results,
-        registry.locations,
-        monitors,
-        page.problems,
-        clock,
+        process, projection, registry.results, registry.locations, monitors, page.problems
     )
     alerts = AlertDispatcher(
         engine,

@@ -8,7 +8,6 @@ import time
 from collections.abc import Callable, Sequence
 
 import structlog
-from sqlalchemy import Engine
 
 from garant.client import BILLING, SLA
 from garant.client.conditions import ActiveCondition, ConditionCase, ConditionKind
@@ -24,13 +23,12 @@ from services.status.registry.maintenance.notice import find_unreviewed
 from services.status.registry.targets.latest_results import LatestResults
 from services.status.registry.unconfirmed.disagreements import find_disagreements
 from services.status.registry.unconfirmed.watch import MonitorWatch
-from services.status.settings import StatusSettings
+from services.status.runtime.process import Process
 from shared.conditions.collect import collect_conditions, drop_pending
 from shared.conditions.declarations import Finding
 from shared.conditions.watch import ConditionWatch
-from shared.database import Clock, write_transaction
+from shared.database import write_transaction
 from shared.web.api import Check
-from shared.web.peer_client import PeerClient
 
 log = structlog.get_logger()
 
@@ -45,22 +43,19 @@ class ConditionRounds:
 
     def __init__(
         self,
-        settings: StatusSettings,
-        engine: Engine,
-        support: PeerClient,
+        process: Process,
         projection: PageProjection,
         results: LatestResults,
         locations: LocationViews,
         monitors: MonitorWatch,
         ready: Check,
-        clock: Clock,
     ) -> None:
-        self._settings, self._engine, self._support, self._clock = settings, engine, support, clock
+        self._settings, self._engine, self._support = process.settings, process.engine, process.support
         self._projection, self._results, self._ready = projection, results, ready
-        self._locations, self._monitors = locations, monitors
+        self._locations, self._monitors, self._clock = locations, monitors, process.clock
         self._heartbeat_problem, self._was_unheard = "", False
         self.found: Sequence[ActiveCondition] = ()
-        self.watch = ConditionWatch("status", metrics.REGISTRY, ready, self._find, clock)
+        self.watch = ConditionWatch("status", metrics.REGISTRY, ready, self._find, self._clock)
 
     async def run(self, beat: Callable[[], None]) -> None:
         """Repeats `make_round` until cancelled or the database fails. A failed round sends no heartbeat."""

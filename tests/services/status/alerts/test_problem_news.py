@@ -23,6 +23,7 @@ from services.status.page.subscribers.webhooks.store import add_webhook
 from services.status.registry.locations.location_view import LocationViews
 from services.status.registry.targets.latest_results import LatestResults
 from services.status.registry.unconfirmed.watch import MonitorWatch
+from services.status.runtime.process import Process
 from services.status.settings import DATABASE, StatusSettings
 from services.status.tables import alerts, conditions, webhook_calls
 from services.support.settings import SupportSettings
@@ -172,8 +173,10 @@ def test_a_support_that_does_not_answer_changes_nothing_about_who_would_be_told(
 
     with desk.support_database("sqlite", tmp_path) as engine, desk.serve_api(engine, clock, settings) as url:
         support = PeerClient(url, lambda: token, "")
-        parts = (rounds.engine, support, projection, results, locations, monitors, list, clock)
-        watch = ConditionRounds(StatusSettings(), *parts).watch
+        parts = (projection, results, locations, monitors, list)
+        watch = ConditionRounds(
+            Process(StatusSettings(), None, tmp_path, clock, rounds.engine, None, support), *parts
+        ).watch
         assert is_reported(watch)
         token = token[::-1]  # which support refuses
         assert is_reported(watch)
@@ -195,8 +198,11 @@ def test_a_round_keeps_what_it_found_for_the_alerts_about_quarantine(rounds, tmp
         inbox.receive(desk.email(sender=desk.ANNA, verdict="dkim=fail"))
         with desk.serve_api(engine, inbox.clock, inbox.settings) as url:
             support = PeerClient(url, lambda: desk.TOKEN, "")
-            parts = (rounds.engine, support, projection, results, locations, monitors, list, clock)
-            collector = ConditionRounds(StatusSettings(support_url=url), *parts)
+            parts = (projection, results, locations, monitors, list)
+            process = Process(
+                StatusSettings(support_url=url), None, tmp_path, clock, rounds.engine, None, support
+            )
+            collector = ConditionRounds(process, *parts)
             asyncio.run(collector.make_round())
     (finding,) = find_quarantine_alerts(collector.found, inbox.clock(), {})
     assert [(one.account, one.at) for one in finding.describe().accounts] == [("A-1", inbox.clock())]
