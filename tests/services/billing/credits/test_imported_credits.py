@@ -10,11 +10,15 @@ import pytest
 
 from cli.outages.credit_report import print_credits
 from garant.events import Credit, DowntimeExcluded, ExclusionWithdrawn
+from garant.events.codec import encode_state, state_decoder
+from garant.money import format_amount
 from services.audit.previews.credit_preview import preview_partition
 from services.billing.credits.api.limit_preview import limit_preview_routes
 from services.billing.credits.holds.imported import mark_imported
 from services.billing.credits.ledger import read_entries
 from services.billing.statements.credits import list_credits
+from services.sla.projections.engine.history import History
+from services.sla.projections.engine.sla_projection import SlaProjection
 from services.sla.runtime import imported_credits
 from services.sla.runtime.imported_credits import find_imported
 from shared.database import write_transaction
@@ -226,7 +230,8 @@ def test_a_preview_announces_no_hold_for_what_staff_have_released_before(vendor,
     november, now = (instant("2026-11-01 00:00"), instant("2026-12-01 00:00")), instant(NOW)
     vendor.record(DowntimeExcluded("X-1", "app", *november, "attack", "olga", now), *history(*outages))
     withdrawn = ExclusionWithdrawn("X-1", "app", "olga", instant("2027-01-10 12:01"))
-    preview = preview_partition(vendor.story.projection, [withdrawn], withdrawn.at)
+    copy = state_decoder(History).decode(encode_state(vendor.story.projection.history))
+    preview = preview_partition(SlaProjection(copy), [withdrawn], withdrawn.at)
     http.app.include_router(limit_preview_routes(vendor.engine, vendor.limits, vendor.clock))
 
     def call(endpoint, body):
@@ -234,5 +239,8 @@ def test_a_preview_announces_no_hold_for_what_staff_have_released_before(vendor,
 
     (change,) = mark_held(SimpleNamespace(call=call), preview).changes
     vendor.record(withdrawn)
-    assert bool(vendor.held_amounts()) == is_held
+    assert (bool(vendor.held_amounts()), vendor.open_amounts()) == (
+        is_held,
+        {MONTH: format_amount(change.after)},
+    )
     assert (change.before, change.held, change.is_imported) == (0, is_held, is_held)
