@@ -61,7 +61,7 @@ async def serve(settings: ConsoleSettings, home: Path) -> None:
     larger = {"/tickets/(new|[^/]+/(reply|notes))": _REPLY_BYTES, "/.+/import": _IMPORT_BYTES}
     larger["/settings"] = _REPLY_BYTES  # so that the form itself can refuse a large logo
     app = build_app(settings, home)
-    await health.serve(app, settings.host, settings.port, larger)
+    await health.serve(app, settings.host, settings.port, larger, app.state.live.close)
 
 
 def build_app(settings: ConsoleSettings, home: Path, clock: Clock = wall_clock) -> FastAPI:

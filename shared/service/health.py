@@ -76,9 +76,15 @@ class Server(uvicorn.Server):
         yield
 
 
-async def serve(app: ASGIApp, host: str, port: int, max_bytes: Mapping[str, int] | None = None) -> None:
+async def serve(
+    app: ASGIApp,
+    host: str,
+    port: int,
+    max_bytes: Mapping[str, int] | None = None,
+    end_streams: Callable[[], None] = lambda: None,
+) -> None:
     """Serves `app` until SIGINT or SIGTERM. After a second signal, open requests are not waited for.
-    `max_bytes` is passed to `limit_bodies`."""
+    `max_bytes` is passed to `limit_bodies`. `end_streams` must end the responses that would never finish."""
     server = Server(
         uvicorn.Config(
             limit_bodies(app, max_bytes=max_bytes or {}),
@@ -90,7 +96,12 @@ async def serve(app: ASGIApp, host: str, port: int, max_bytes: Mapping[str, int]
             timeout_graceful_shutdown=5,
         )
     )
-    on_stop_signal(lambda number: server.handle_exit(number, None))
+
+    def stop(number: int) -> None:
+        end_streams()
+        server.handle_exit(number, None)
+
+    on_stop_signal(stop)
     await server.serve()
 
 

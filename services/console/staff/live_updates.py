@@ -46,6 +46,11 @@ class LiveUpdates:
         if self._loop is not None:
             self._loop.call_soon_threadsafe(self.announce, subject)
 
+    def close(self) -> None:
+        """Ends every browser's stream, so that the server can stop without waiting for them."""
+        while self._browsers:
+            self._browsers.pop().shutdown(immediate=True)
+
     async def run(self) -> None:
         """Polls changes and counters, and sends what has changed, until it is cancelled."""
         self._loop = asyncio.get_running_loop()
@@ -66,6 +71,8 @@ class LiveUpdates:
                         message = await messages.get()
                 except TimeoutError:
                     message = b": alive\n\n"
+                except asyncio.QueueShutDown:
+                    return
                 yield message
         finally:
             self._browsers.discard(messages)

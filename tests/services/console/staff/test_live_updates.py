@@ -63,3 +63,13 @@ async def test_each_absence_of_status_is_logged_once_and_loses_no_change(console
         assert await anext(browser) == b'data: ["credits"]\n\n'
         await until(lambda: console.asked[-3:] == ["later"] * 3)
         assert len(console.log.calls) == 2
+
+
+async def test_a_console_that_stops_ends_its_streams():
+    live = LiveUpdates(dict)
+    browser = live.stream(lambda: True)
+    await anext(browser)
+    waiting = asyncio.ensure_future(anext(browser, "ended"))
+    await asyncio.sleep(0)
+    live.close()
+    assert await waiting == "ended"
