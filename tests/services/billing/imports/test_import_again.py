@@ -200,7 +200,7 @@ def test_nothing_is_remembered_of_a_refused_row_a_preview_or_a_failed_batch(vend
     vendor.preview(*full(price="600"), choices=GARANT)
     assert vendor.apply(*full(price="600", vat_number="CHE-1"), choices=GARANT).counts == {"refused": 1}
     with monkeypatch.context() as patch:
-        patch.setattr("services.billing.imports.api.list_contacts", lambda _: 1 / 0)
+        patch.setattr("services.billing.imports.contact_queue.list_contacts", lambda _: 1 / 0)
         with pytest.raises(RequestRefused):
             vendor.apply(*full(price="600"), choices=GARANT)
     assert found(vendor.apply(*full(price="600")), "conflict") == [("price", "600.00", "800.00")]
