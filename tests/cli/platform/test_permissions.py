@@ -29,6 +29,8 @@ def imported_topics(service: str) -> set[str]:
             if isinstance(node, ast.ImportFrom) and node.module == "shared.topics":
                 found = [getattr(topics, alias.name) for alias in node.names]
                 names |= {topic.name for topic in found if isinstance(topic, Topic)}
+            elif isinstance(node, ast.Attribute) and ast.unparse(node.value) == "topics":
+                names |= {one.name for one in TOPICS if one is getattr(topics, node.attr, None)}
             elif isinstance(node, ast.ImportFrom) and node.module == "shared.terms.follower":
                 names.add(topics.TERMS_EVENTS.name)
             elif isinstance(node, ast.ImportFrom) and node.module == "shared.locations.heard":
