@@ -50,7 +50,7 @@ class ResponseTerms(Struct, frozen=True):
         times as `rows`. Without `rows`, the first-response times apply.
         """
         out_of_hours = None if rows else self._out_of_hours(start, severity)
-        written = out_of_hours or self._allowance(rows or self.terms.first_response, severity)
+        written = self._allowance(rows, severity) if rows else self.promised_time(start, severity)
         if written is None:
             return NEVER, NEVER
         if written == NEXT_BUSINESS_DAY:
@@ -61,6 +61,11 @@ class ResponseTerms(Struct, frozen=True):
         if out_of_hours or severity in self.terms.always_open:
             return start + allowance, start + at_risk
         return self.hours.after(start, allowance), self.hours.after(start, at_risk)
+
+    def promised_time(self, start: int, severity: Severity) -> str | None:
+        """The time for a first response to a wait that begins at `start` (ms), as the terms write it, such as
+        "4h". None if `severity` has no deadline."""
+        return self._out_of_hours(start, severity) or self._allowance(self.terms.first_response, severity)
 
     def runs_around_the_clock(self, start: int, severity: Severity) -> bool:
         """Whether a response deadline that runs from `start` (ms) counts all hours, not just business
