@@ -85,3 +85,9 @@ at_option = click.option(
 author_option = click.option(
     "--by", "author", default=default_author, help="Staff ID to record as the author. Default: your login."
 )
+as_of_option = click.option(
+    "--as-of",
+    type=INSTANT,
+    metavar="TIME",
+    help="Show what the journal knew at this time, such as 2026-11-27T09:00:00Z. This replays the journal.",
+)
