@@ -4,15 +4,14 @@ them to a copy of the present history. Nothing is published or stored."""
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Iterable, Sequence
 from datetime import date
 from typing import Any
 
 from msgspec.structs import replace
 
-from garant.errors import InvalidRequest, OperatorError, Unavailable
 from garant.events import CreditGranted, EmittedEvent, Event, EventRejected, JournalPosition, QuotaWarned
-from garant.events.codec import Undecodable, decode_event, encode, encode_entry
+from garant.events.codec import decode_event, encode, encode_entry
 from services.audit.figures.period_figures import month_of_credit, period_figures, rights_to_terminate
 from services.audit.figures.present_timelines import forecast_timeline
 from services.audit.replay.present_history import PresentHistories, open_histories
@@ -29,7 +28,6 @@ from services.sla.runtime.imported_credits import find_imported
 from services.sla.runtime.renewed_deadlines import apply_entry, renew_at_close
 from shared import calendar
 from shared.figures.gaps import read_basis
-from shared.kafka.wait import wait_for_broker
 from shared.previews.credit_preview import ChangeKind, CreditChange, CreditPreview, TerminationChange
 from shared.settings import KafkaSettings
 from shared.terms.credit_periods import is_credit_promised, period_dates
@@ -49,15 +47,6 @@ def preview_credits(settings: KafkaSettings, events: Sequence[Event], now: int) 
 def preview_texts(settings: KafkaSettings, events: Sequence[str], now: int) -> CreditPreview:
     """Previews events that are given as JSON. Raises Undecodable, and like `preview_credits`."""
     return preview_credits(settings, [decode_event(event.encode()) for event in events], now)
-
-
-def encode_preview(settings: KafkaSettings, preview: Callable[[], object]) -> Iterator[bytes]:
-    """The task of a worker process: yields the result of `preview` as JSON, or raises a route's error."""
-    try:
-        wait_for_broker(settings.model_copy(update={"wait_s": 0.0}))
-        yield encode(preview())
-    except (Undecodable, OperatorError) as error:
-        raise (InvalidRequest if isinstance(error, Undecodable) else Unavailable)(str(error)) from None
 
 
 def preview_on(histories: PresentHistories, events: Sequence[Event], now: int) -> CreditPreview:

@@ -13,7 +13,7 @@ from garant.client.author import current_author
 from garant.errors import Conflict, InvalidRequest
 from garant.events import DowntimeCorrected, ImportBatch
 from garant.time import MINUTE, Instant
-from services.audit.previews.api import answer_from_worker
+from services.audit.replay.worker_answer import compute_json
 from services.status.page.history.projection import PageProjection
 from services.status.page.history.target_history import (
     CorrectionIndex,
@@ -67,6 +67,7 @@ def import_routes(
     @routes.post("/previews/outage-import", response_model=dict[str, Any])
     async def preview_outage_import(body: ObservedHistory) -> Response:
         """The corrections that would import this history, and their credits. Nothing is published."""
-        return await answer_from_worker(kafka, partial(plan_and_preview, kafka, body.spans, body.now))
+        plan = await compute_json(kafka, partial(plan_and_preview, kafka, body.spans, body.now))
+        return Response(plan, media_type="application/json")
 
     return routes
