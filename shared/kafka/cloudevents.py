@@ -15,6 +15,8 @@ from shared.topics import TERMS_EVENTS, UPTIME_CHANGES
 
 AUTHOR = "author"
 """The header with the staff id of whoever caused the event. Only staff see it."""
+PRODUCER = "producer"
+"""The header of a journal entry that has the `ce_source` of the record which the entry was copied from."""
 CLAIM_UNTIL = "claim_until"
 """The header that renews a credit's claim deadline. It is set if a staff decision gave rise to the credit."""
 IMPORTED = "imported"
@@ -26,9 +28,14 @@ DEAD_LETTER_REASON = "reason"
 
 
 def author_of(headers: Iterable[tuple[str, bytes | None]]) -> str | None:
-    """The staff id in a record's author header, if any. Any producer can write this header, so the id is cut
-    to 200 characters, and unprintable characters are replaced."""
-    text = (dict(headers).get(AUTHOR) or b"")[:800].decode(errors="replace")[:200]
+    """The staff id in a record's author header, if any."""
+    return read_name(headers, AUTHOR)
+
+
+def read_name(headers: Iterable[tuple[str, bytes | None]], header: str) -> str | None:
+    """The name of a person or a program in a record's `header`, if any. Any producer can write headers, so
+    the name is cut to 200 characters, and unprintable characters are replaced."""
+    text = (dict(headers).get(header) or b"")[:800].decode(errors="replace")[:200]
     return "".join(one if one.isprintable() else "\ufffd" for one in text) or None
 
 

@@ -9,7 +9,7 @@ from garant.events.codec import encode, encode_entry, type_of
 from garant.events.origin import ORIGIN, Origin, origin_of
 from services.sla.projections import rules_version
 from services.sla.runtime import tracing
-from shared.kafka.cloudevents import author_of, event_headers
+from shared.kafka.cloudevents import PRODUCER, author_of, event_headers, read_name
 from shared.kafka.ordered_producer import OutgoingRecord
 from shared.kafka.publish import MAX_EVENT_BYTES
 from shared.kafka.topic_reader import KafkaRecord
@@ -34,6 +34,7 @@ class NewEntry(Struct, frozen=True):
     cause: Cause | None = None
     appended_at: int = 0
     author: str | None = None
+    producer: str | None = None
 
 
 MARKER = NewEntry(encode(RulesCorrected()), RulesCorrected.__name__)
@@ -59,6 +60,8 @@ def encode_record(
         author=event.author,
     )
     headers[RULES] = str(rules_version.RULES_VERSION)
+    if event.producer is not None:
+        headers[PRODUCER] = event.producer
     if event.origin is not None:
         headers[ORIGIN] = str(event.origin)
     cause = event.cause or Cause(new_trace(f"{JOURNAL.name}/{partition}", data), has_span=False)
@@ -85,8 +88,11 @@ def read_entry(record: KafkaRecord, topic: Topic) -> tuple[NewEntry, str | None]
     if problem is not None:
         data, type_name = CLOCK_ADVANCED, ClockAdvanced.__name__
     source = Source(topic.name, record.partition, record.offset)
-    cause, author = cause_of(record, topic.name), author_of(record.headers)
-    return NewEntry(data, type_name or "", source, origin, cause, record.timestamp, author), problem
+    cause, sender = (
+        cause_of(record, topic.name),
+        (author_of(record.headers), read_name(record.headers, "ce_source")),
+    )
+    return NewEntry(data, type_name or "", source, origin, cause, record.timestamp, *sender), problem
 
 
 def find_problem(data: bytes, type_name: str | None, topic: Topic) -> str | None:
