@@ -61,7 +61,8 @@ class _PageCutter:
         """Returns the first `page.limit` rows. `key` returns a row's id or number, which the link to the next
         page uses as `after`."""
         if len(rows) > page.limit:
-            query = {**self._request.query_params, "after": str(key(rows[page.limit - 1]))}
+            query = [one for one in self._request.query_params.multi_items() if one[0] != "after"]
+            query.append(("after", str(key(rows[page.limit - 1]))))
             self._response.headers["Link"] = f'<?{urlencode(query)}>; rel="next"'
         return rows[: page.limit]
 
