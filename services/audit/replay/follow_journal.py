@@ -1,4 +1,4 @@
-"""Keeps the replica of the SLA projection up to date: from the SLA service's snapshots, then the journal.
+"""Keeps the replica of the SLA projection up to date: from the latest checkpoints, then the journal.
 
 This runs in its own thread, because one entry can close thousands of months. A failure does not affect the
 public page: the replica reports why it cannot answer, and starts again.
@@ -17,11 +17,7 @@ from aiokafka.errors import KafkaError
 
 from garant.errors import OperatorError
 from services.audit.replay.replica import JournalReplica
-from services.sla.checkpoints.saved_facts import read_saved_facts
-from services.sla.late_facts.facts import Facts
-from services.sla.projections.engine.history import STATE_VERSION, History
-from services.sla.runtime.sla_snapshots import decode_snapshot
-from services.sla.runtime.state_store import StateStore
+from services.sla.checkpoints.saved_facts import SavedPartition, read_saved_partitions
 from shared.clock import Clock
 from shared.kafka.blocking_reader import to_record
 from shared.kafka.permissions import permission_missing
@@ -36,7 +32,6 @@ log = structlog.get_logger()
 _CLIENT = "garant-status-figures"
 _RETRY_S = 1.0
 _CHECK_EVERY_S = 5.0
-_SNAPSHOTS_TIMEOUT_S = 60.0
 _AFTER_FAILURE_S = 60.0
 _STOP_S = 2.0
 
@@ -62,25 +57,20 @@ async def follow_journal(replica: JournalReplica, kafka: KafkaSettings, clock: C
 
 
 async def _follow(replica: JournalReplica, kafka: KafkaSettings, clock: Clock) -> None:
-    trusts_snapshots = True
     while True:
         try:
-            histories = await _read_snapshots(replica, kafka) if trusts_snapshots else []
-            await _apply_journal(replica, histories, kafka, clock)
+            await _wait_for_kafka(replica, kafka)
+            await _apply_journal(replica, await asyncio.to_thread(read_checkpoints, kafka), kafka, clock)
         except TopicReplaced as error:
             replica.problem = "the journal was replaced, and is being read again"
             log.warning("status.figures.journal-replaced", why=str(error))
-            trusts_snapshots = False
         except Exception as error:
             replica.problem = f"the journal cannot be applied ({type(error).__name__}); see the service's log"
             log.error("status.figures.failed", error=str(error), exc_info=error)
             await asyncio.sleep(_AFTER_FAILURE_S)
 
 
-async def _read_snapshots(replica: JournalReplica, kafka: KafkaSettings) -> list[History]:
-    """The histories in the SLA service's snapshots, or [] if they cannot be read. Replaying the whole journal
-    then gives the same result, only more slowly."""
-
+async def _wait_for_kafka(replica: JournalReplica, kafka: KafkaSettings) -> None:
     async def find_partitions() -> list[TopicPartition]:
         async with follow_partitions(kafka, _CLIENT) as reader:
             return await list_partitions(reader.consumer, [kafka.topic(SLA_STATE)])
@@ -92,33 +82,23 @@ async def _read_snapshots(replica: JournalReplica, kafka: KafkaSettings) -> list
     replica.problem = "the journal is still being read"
     if not partitions and kafka.secured:  # the broker does not show topics that we may not read
         why = str(permission_missing(kafka, f"read {kafka.topic(SLA_STATE)}, or there is no such topic"))
-        log.warning("status.figures.no-snapshots", why=why, next="reads the whole journal")
-    try:
-        async with asyncio.timeout(_SNAPSHOTS_TIMEOUT_S):
-            stores = [StateStore(kafka, SLA_STATE, STATE_VERSION, each.partition) for each in partitions]
-            snapshots = [await store.restore(decode_snapshot) for store in stores]
-            histories = [snapshot.history for snapshot in snapshots if snapshot is not None]
-    except (KafkaError, OperatorError, OSError, TimeoutError) as error:
-        log.warning("status.figures.no-snapshots", why=str(error), next="reads the whole journal")
-        return []
-    return histories
+        log.warning("status.figures.no-checkpoints", why=why, next="reads the whole journal")
 
 
-def _read_facts(kafka: KafkaSettings) -> dict[int, Facts]:
-    """Reads each partition's events with the times at which they were recorded, which snapshots lack. They
-    come from the saved checkpoints. Returns {} if those are unreadable; the whole journal is then read."""
+def read_checkpoints(kafka: KafkaSettings) -> list[SavedPartition]:
+    """The latest checkpoint of each partition that has one, or [] if they cannot be read. Replaying the whole
+    journal then gives the same result, only more slowly."""
     try:
-        return read_saved_facts(kafka)
+        return read_saved_partitions(kafka)
     except (KafkaError, OperatorError, OSError) as error:
         log.warning("status.figures.no-checkpoints", why=str(error), next="reads the whole journal")
-        return {}
+        return []
 
 
 async def _apply_journal(
-    replica: JournalReplica, histories: list[History], kafka: KafkaSettings, clock: Clock
+    replica: JournalReplica, saved: list[SavedPartition], kafka: KafkaSettings, clock: Clock
 ) -> None:
-    facts = await asyncio.to_thread(_read_facts, kafka) if histories else {}
-    replica.restart(histories, facts)
+    replica.restart(saved)
     if replica.generation > 1:
         # Otherwise the old projections, which have reference cycles, are never freed: see
         # `short_collections`.
@@ -130,15 +110,9 @@ async def _apply_journal(
             replica.apply(record.partition, record.offset, record.value or b"", to_record(record))
 
     def note_progress() -> None:
-        if follower.caught_up and any(positions[name] <= one.position for name, one in by_name.items()):
-            raise TopicReplaced("a snapshot is ahead of the journal")
         # Without Kafka, a target's last state would seem to continue, and wrongly use up budgets.
         behind = None if follower.caught_up else "the journal is still being read"
         replica.problem = follower.problem or behind
 
-    by_name = {f"{JOURNAL.name}/{one.partition}": one for one in histories}
-    positions = {
-        name: min(one.position, facts.get(one.partition, Facts()).position) + 1
-        for name, one in by_name.items()
-    }
+    positions = {f"{JOURNAL.name}/{one.history.partition}": one.history.position + 1 for one in saved}
     await follower.run(positions, apply, note_progress, _RETRY_S, _CHECK_EVERY_S)

@@ -23,8 +23,8 @@ from services.sla.projections.engine.sla_projection import SlaProjection
 
 if TYPE_CHECKING:  # a file is replayed without a Kafka client
     from services.sla.checkpoints.check import CheckedCheckpoints, CheckpointCheck
+    from services.sla.checkpoints.credit_revisions import Applied
     from services.sla.runtime.journal import Journal
-    from shared.kafka.blocking_reader import Record
     from shared.settings import KafkaSettings
 
 BATCH = 500
@@ -119,7 +119,7 @@ def _replay_partition(
 def replay_batches(
     journal: Journal,
     history: History,
-    applied: Callable[[Record], None] | None = None,
+    applied: Applied | None = None,
     facts: Facts | None = None,
 ) -> Iterator[tuple[int, list[tuple[EmittedEvent, bytes]]]]:
     """Applies the journal entries that follow `history`, and yields (entry count, emitted events) for each
@@ -130,9 +130,9 @@ def replay_batches(
         emitted: list[tuple[EmittedEvent, bytes]] = []
         for record in batch:
             entry = decode_entry_with_event(record.value or b"")
-            emitted += projection.apply(record.offset, record.value or b"", entry)
+            emitted += (caused := projection.apply(record.offset, record.value or b"", entry))
             if facts is not None:
                 facts.add_record(record, entry)
             if applied is not None:
-                applied(record)
+                applied(record, entry, caused)
         yield len(batch), emitted

@@ -11,6 +11,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, S
 from contextlib import contextmanager
 from sys import intern
 from time import monotonic
+from typing import Literal
 
 import structlog
 from msgspec import Struct
@@ -21,6 +22,9 @@ from garant.errors import Unavailable
 from garant.events import DecodedEntry, EmittedEvent, SubscriptionStarted, TicketOpened
 from garant.events.codec import decode_entry_with_event
 from garant.time import Instant
+from services.sla.checkpoints.event_index import EventIndex
+from services.sla.checkpoints.saved_facts import SavedPartition
+from services.sla.checkpoints.segments import Lists
 from services.sla.late_facts.facts import Fact, Facts
 from services.sla.late_facts.finder import find_late_facts
 from services.sla.projections.engine.history import History
@@ -52,6 +56,7 @@ class JournalReplica:
         self._projections: dict[int, SlaProjection] = {}
         self._accounts: dict[str, dict[int, AccountIds]] = defaultdict(dict)
         self._facts: dict[int, Facts] = defaultdict(Facts)
+        self._events: dict[int, EventIndex] = {}
         self._first_at: dict[int, str] = {}
         """The account of the first ticket that was received at each instant."""
         self._sharing: dict[int, set[str]] = {}
@@ -63,12 +68,13 @@ class JournalReplica:
         are blocked while a listener runs, so the listener must be quick."""
         self._listeners.append(listener)
 
-    def restart(self, histories: Iterable[History] = (), facts: Mapping[int, Facts] | None = None) -> None:
-        """Resets the replica to these histories and facts. Other partitions start empty."""
+    def restart(self, saved: Collection[SavedPartition] = ()) -> None:
+        """Resets the replica to the `saved` partitions. Other partitions start empty."""
         with self._lock:
             self.generation += 1
-            self._projections = {history.partition: SlaProjection(history) for history in histories}
-            self._facts = defaultdict(Facts, facts or {})
+            self._projections = {one.history.partition: SlaProjection(one.history) for one in saved}
+            self._facts = defaultdict(Facts, {one.history.partition: one.facts for one in saved})
+            self._events = {one.history.partition: one.events for one in saved}
             self._accounts.clear()
             self._first_at, self._sharing = {}, {}
             for number, projection in self._projections.items():
@@ -87,13 +93,17 @@ class JournalReplica:
             else:
                 self._facts[partition].add_record(record, entry)
             if partition not in self._projections:
-                self._projections[partition] = SlaProjection(History(partition=partition))
+                self._projections[partition] = SlaProjection(history := History(partition=partition))
+                self._events[partition] = EventIndex(history)
             history = self._projections[partition].history
             if offset <= history.position:
                 return
             subscriptions, tickets = len(history.subscriptions), len(history.tickets)
             held = history.held
-            emitted = [event for event, _ in self._projections[partition].apply(offset, data, entry)]
+            caused = self._projections[partition].apply(offset, data, entry)
+            self._events[partition].add(data, record.headers if record else {}, entry, caused)
+            self._events[partition].compress()
+            emitted = [event for event, _ in caused]
             event = entry and entry.event
             if isinstance(event, SubscriptionStarted) and len(history.subscriptions) > subscriptions:
                 self._ids(event.account, partition).subscriptions.append(event.subscription)
@@ -132,6 +142,18 @@ class JournalReplica:
         """Returns an account's subscription and ticket ids by partition. Call it within `reading`."""
         return self._accounts.get(account, {})
 
+    def find_account(self, kind: Literal["account", "subscription", "ticket"], name: str) -> str | None:
+        """Returns the account that has the subscription or ticket `name`, or is called so. Call it within
+        `reading`."""
+        if kind == "account":
+            return name if name in self._accounts else None
+        owners = (getattr(one.history, f"{kind}s").get(name) for one in self._projections.values())
+        return next((one.account for one in owners if one), None)
+
+    def read_events(self, partition: int, names: Iterable[str]) -> Lists:
+        """Returns a partition's events by name, as `EventIndex` files them. Call it within `reading`."""
+        return self._events[partition].read(names)
+
     def accounts_sharing(self, received_at: int) -> Collection[str]:
         """If several tickets were received at exactly `received_at` (ms), returns their accounts. This
         happens when a move replaces a ticket with a new one. Call it within `reading`."""
@@ -143,6 +165,11 @@ class JournalReplica:
         for number, ids in self.ids_of(account).items():
             history, facts = self._projections[number].history, self._facts[number].of_account(account)
             yield history, ids, [one for one in facts if one.offset <= history.position]
+
+    def facts_of_target(self, history: History, target: str) -> list[Fact]:
+        """Returns the events about a target that `history` has applied. Call it within `reading`."""
+        facts = self._facts[history.partition].of_target(target)
+        return [one for one in facts if one.offset <= history.position and not history.is_held(one.offset)]
 
     def late_facts(self, account: str) -> list[LateFact]:
         """An account's late facts, under the terms that the vendor has promised. Raises Unavailable."""

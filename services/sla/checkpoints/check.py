@@ -7,6 +7,7 @@ from contextlib import contextmanager, suppress
 
 from msgspec import Struct
 
+from garant.events import DecodedEntry
 from services.sla.checkpoints.contents import (
     CreditOffsets,
     SavedInterval,
@@ -19,9 +20,11 @@ from services.sla.checkpoints.contents import (
     unpack_observed,
     unpack_target_events,
 )
+from services.sla.checkpoints.credit_revisions import Emitted
 from services.sla.checkpoints.deltas import PastValues
+from services.sla.checkpoints.event_index import EventIndex
 from services.sla.checkpoints.saved_facts import load_facts
-from services.sla.checkpoints.segments import Lists, SegmentReader
+from services.sla.checkpoints.segments import Lists, SegmentReader, unpack_all
 from services.sla.checkpoints.store import (
     VERSION,
     Catalog,
@@ -41,7 +44,7 @@ from shared.topics import CREDITS
 
 class CheckedCheckpoints(Struct):
     """The number of checkpoints compared, and the errors found. The keys of `wrong` are a checkpoint's
-    journal offset, or "catalog", "deltas", "target-events", "facts" or "credits"."""
+    journal offset, or "catalog", "deltas", "target-events", "facts", "events" or "credits"."""
 
     compared: int = 0
     wrong: dict[str, str] = {}
@@ -65,6 +68,8 @@ class CheckpointCheck:
         self._indexed: TargetEvents | None = None
         self.facts = Facts()
         self._saved_facts: Facts | None = None
+        self._events = EventIndex(history)
+        self._saved_events: list[Shards] | None = None
         # A missing permission is no error: a user who cannot read checkpoints cannot be misled by them.
         with self._noting("catalog"), suppress(*PERMISSION_ERRORS):
             found = reader.find_catalog(history.partition)
@@ -90,6 +95,8 @@ class CheckpointCheck:
             self._indexed = unpack_target_events(reader.load(partition, catalog.target_events, Shards))
         with self._noting("facts"):
             self._saved_facts = load_facts(reader, partition, catalog)
+        with self._noting("events"):
+            self._saved_events = SegmentReader(reader, partition, catalog.events).load_packed()
         reach, indexed = reader.load_credit_offsets(partition, catalog)
         offsets = CreditOffsets()
         for record in reader.read(CREDITS, partition, 0, 0 if reach is None else reach.offset + 1):
@@ -97,18 +104,22 @@ class CheckpointCheck:
         if offsets != indexed:
             self.result.wrong["credits"] = f"the index of {CREDITS.name} is not what that topic has"
 
-    def applied(self, record: Record) -> None:
+    def applied(self, record: Record, entry: DecodedEntry | None, emitted: Emitted) -> None:
         """Compares the data saved for the position of `record` with the replay, which has just applied it."""
         if self._catalog is None or record.offset > self._catalog.journal.offset:
             return
         index_target_event(self._target_events, record)
         if record.offset > self.facts.position:
-            self.facts.add_record(record)
+            self.facts.add_record(record, entry)
+        self._events.add(record.value or b"", record.headers, entry, emitted)
         self._compare_state()
         if record.offset == self._catalog.journal.offset:
             self.compare_target_events()
             if self._saved_facts not in (None, self.facts):
                 self.result.wrong["facts"] = "the events kept to find late facts are not the journal's"
+            with self._noting("events"):
+                if self._saved_events is not None and unpack_all(self._saved_events) != self._events.recent:
+                    raise CheckpointUnusable("the events kept for `garant events` are not the journal's")
 
     def compare_target_events(self) -> None:
         """Compares the saved index of target events with the events that the replay has seen so far."""

@@ -12,7 +12,9 @@ from garant.errors import OperatorError
 from garant.events import (
     Credit,
     CreditGranted,
+    DecodedEntry,
     DowntimeCorrected,
+    EmittedEvent,
     Event,
     MaintenanceAnnounced,
     MaintenanceCancelled,
@@ -39,6 +41,10 @@ from shared.topics import CREDITS
 
 _MAX_SUGGESTIONS = 10
 _OBSERVED = b'"type":"TargetsObserved"'
+
+type Emitted = Sequence[tuple[EmittedEvent, bytes]]
+type Applied = Callable[[Record, DecodedEntry | None, Emitted], None]
+"""A callback for each record that a replay has applied, with its entry and the events that it has caused."""
 
 
 class UnknownCredit(OperatorError):
@@ -117,10 +123,7 @@ def revisions_in(
 
 def _suggest(name: str, names: Sequence[str]) -> str:
     if not names:
-        return (
-            "No credit has been granted yet. One is granted when an outage of more than 24 hours ends, or "
-            "when a month with too little uptime closes."
-        )
+        return "No credit has been granted yet."
     subscription = name.partition("/")[0]
     own = [other for other in names if other.partition("/")[0] == subscription]
     similar = get_close_matches(name, own or names, _MAX_SUGGESTIONS, cutoff=0)
@@ -138,7 +141,7 @@ def replay_records(
     records: Iterable[Record],
     revisions: Sequence[CreditRevision],
     history: History | None = None,
-    applied: Callable[[Record], None] = lambda _: None,
+    applied: Applied = lambda *_: None,
     facts: Facts | None = None,
 ) -> ReplayedCredit:
     """Replays a journal partition's `records` from the start to the entry that caused the last of
@@ -150,11 +153,12 @@ def replay_records(
     replayed: list[bytes] = []
     for record in found.read(records):
         entry = decode_entry_with_event(record.value or b"")
-        for event, data in projection.apply(record.offset, record.value or b"", entry):
+        emitted = projection.apply(record.offset, record.value or b"", entry)
+        for event, data in emitted:
             if isinstance(event, CreditGranted) and event.credit == last.credit:
                 replayed.append(data)
         facts.add_record(record, entry)
-        applied(record)
+        applied(record, entry, emitted)
     return ReplayedCredit(
         projection.history, found.entries, found.target_events, found.causes, replayed, (), facts
     )

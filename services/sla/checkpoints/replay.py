@@ -9,7 +9,6 @@ This does not prove that the checkpoint's state is right. `check.py` proves that
 
 from __future__ import annotations
 
-import zlib
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
@@ -52,7 +51,7 @@ from services.sla.checkpoints.credit_revisions import (
     target_event,
 )
 from services.sla.checkpoints.deltas import PastValues
-from services.sla.checkpoints.saved_facts import load_account_facts
+from services.sla.checkpoints.saved_facts import load_account_facts, load_history
 from services.sla.checkpoints.segments import SegmentReader
 from services.sla.checkpoints.store import Catalog, CheckpointReader, CheckpointUnusable, Listed, decoding
 from services.sla.projections.engine.history import History, extend_digest
@@ -111,7 +110,7 @@ def load_latest_state(
         if (found := reader.find_catalog(partition)) is None:
             raise CheckpointUnusable("the checkpoints are gone")
         reader.check_catalog(partition, catalog := found[1])
-        history = _history.decode(zlib.decompress(reader.load(partition, catalog.history, bytes)))
+        history = load_history(reader, partition, catalog)
         own = history.subscriptions.get(credit.subscription)
         until = replace(credit.journal, offset=history.position)
         return history, _load_target_events(reader, catalog, until, all_targets(own) if own else set())

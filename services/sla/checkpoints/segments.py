@@ -8,12 +8,12 @@ is divided into shards by list name, and a reader fetches only the shards that i
 from __future__ import annotations
 
 import zlib
-from collections.abc import Iterable, Sequence
-from functools import cache
+from collections.abc import Callable, Iterable, Sequence
+from functools import cache, partial
 
 import msgspec
 
-from services.sla.checkpoints.contents import shard_of
+from services.sla.checkpoints.contents import Shards, shard_of
 from services.sla.checkpoints.store import CheckpointReader, CheckpointStore, Segment, Stored, decoding
 
 Lists = dict[str, list[bytes]]
@@ -37,27 +37,59 @@ class SegmentReader:
 
     def look_up(self, names: Iterable[str]) -> Lists:
         """Returns the list stored under each of `names`. An unknown name gets an empty list."""
-        lists: Lists = {name: [] for name in names}
         with decoding():
-            for segment in self._segments:
-                for name, items in lists.items():
-                    shard = segment.shards[shard_of(name, len(segment.shards))]
-                    items += self._load_once(shard).get(name, ())
-        return lists
+            return _look_up([segment.shards for segment in self._segments], names, self._load_once)
 
     def load_all(self) -> Lists:
-        lists = Lists()
-        for segment in self._segments:
-            for number, shard in enumerate(segment.shards):
-                for name, items in self._load(shard).items():
-                    if shard_of(name, len(segment.shards)) == number:  # skip names that `look_up` would miss
-                        lists.setdefault(name, []).extend(items)
-        return lists
+        packed = self.load_packed()
+        with decoding():
+            return unpack_all(packed)
+
+    def load_packed(self) -> list[Shards]:
+        """Returns each segment as it is stored, for `look_up_packed`."""
+        load = partial(self._reader.load, self._partition, kind=bytes)
+        return [[*map(load, segment.shards)] for segment in self._segments]
 
     def _load(self, shard: Stored) -> Lists:
         data = self._reader.load(self._partition, shard, bytes)
         with decoding():
-            return _shard.decode(zlib.decompress(data))
+            return _unpack(data)
+
+
+def look_up_packed(segments: Iterable[Shards], names: Iterable[str]) -> Lists:
+    """Like `SegmentReader.look_up`, for segments that are in memory."""
+    return _look_up(segments, names, cache(_unpack))
+
+
+def unpack_all(segments: Iterable[Shards]) -> Lists:
+    """Returns all lists of `segments` that are in memory."""
+    lists = Lists()
+    for shards in segments:
+        for number, shard in enumerate(shards):
+            for name, items in _unpack(shard).items():
+                if shard_of(name, len(shards)) == number:  # skip names that `look_up` would miss
+                    lists.setdefault(name, []).extend(items)
+    return lists
+
+
+def _look_up[T](segments: Iterable[Sequence[T]], names: Iterable[str], load: Callable[[T], Lists]) -> Lists:
+    lists: Lists = {name: [] for name in names}
+    for shards in segments:
+        for name, items in lists.items():
+            items += load(shards[shard_of(name, len(shards))]).get(name, ())
+    return lists
+
+
+def _unpack(shard: bytes) -> Lists:
+    return _shard.decode(zlib.decompress(shard))
+
+
+def pack_lists(lists: Lists, count: int) -> Shards:
+    """Divides `lists` by name into `count` compressed shards."""
+    shards = [Lists() for _ in range(count)]
+    for name, items in lists.items():
+        shards[shard_of(name, count)][name] = items
+    return [zlib.compress(msgspec.msgpack.encode(shard), 3) for shard in shards]
 
 
 def extend_segments(
@@ -73,8 +105,5 @@ def extend_segments(
     lists = SegmentReader(reader, partition, segments[len(kept) :]).load_all()
     for name, items in new.items():
         lists.setdefault(name, []).extend(items)
-    shards = [Lists() for _ in range(size // _SHARD_BYTES + 1)]
-    for name, items in lists.items():
-        shards[shard_of(name, len(shards))][name] = items
-    saved = tuple(store.save(zlib.compress(msgspec.msgpack.encode(shard))) for shard in shards)
+    saved = tuple(map(store.save, pack_lists(lists, size // _SHARD_BYTES + 1)))
     return (*kept, Segment(size, saved))

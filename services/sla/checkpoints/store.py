@@ -32,7 +32,7 @@ from shared.kafka.security import blocking_arguments
 from shared.settings import KafkaSettings
 from shared.topics import CREDITS, JOURNAL, MAX_RECORD_BYTES, SLA_STATE, Topic
 
-VERSION = (4, STATE_VERSION, RULES_VERSION)
+VERSION = (5, STATE_VERSION, RULES_VERSION)
 """The versions of the checkpoint format, of the state in a checkpoint, and of the rules that produced it."""
 CATALOG_KEY = b"checkpoints"
 PIECE_PREFIX = "checkpoint/"
@@ -111,12 +111,15 @@ class Catalog(Struct, frozen=True, array_like=True):
     """The checksum of the state after applying all `deltas`. New deltas must start from that state."""
     swept: int = 0
     """Every piece before this offset is either listed in the catalog or deleted."""
+    events: tuple[Segment, ...] = ()
+    """The `EventIndex` up to `journal`."""
 
     @property
     def stored(self) -> set[Stored]:
         index = () if self.credits is None else (self.credits[1],)
         facts = () if self.facts is None else (self.facts,)
-        shards = (shard for segment in (*self.filed_facts, *self.deltas) for shard in segment.shards)
+        segments = *self.filed_facts, *self.deltas, *self.events
+        shards = (shard for segment in segments for shard in segment.shards)
         intervals = (one.stored for one in self.checkpoints)
         return {self.target_events, self.history, *index, *facts, *shards, *intervals}
 

@@ -16,8 +16,8 @@ from hashlib import sha256
 import msgspec
 import structlog
 
-from garant.events import CreditGranted
-from garant.events.codec import encode_state, state_decoder
+from garant.events import CreditGranted, DecodedEntry, EmittedEvent
+from garant.events.codec import decode_entry_with_event, encode_state, state_decoder
 from services.sla.checkpoints import store as stores
 from services.sla.checkpoints.commit import commit_round
 from services.sla.checkpoints.contents import (
@@ -32,7 +32,8 @@ from services.sla.checkpoints.contents import (
     unpack_target_events,
 )
 from services.sla.checkpoints.deltas import find_deltas
-from services.sla.checkpoints.saved_facts import load_unfiled_facts
+from services.sla.checkpoints.event_index import EventIndex
+from services.sla.checkpoints.saved_facts import load_history, load_unfiled_facts
 from services.sla.checkpoints.segments import Lists, extend_segments
 from services.sla.checkpoints.store import (
     Catalog,
@@ -111,8 +112,9 @@ class _Intervals:
         self._needed = 0
         """How many of `_events` the checkpoint must store: all up to and including the last credit."""
 
-    def apply(self, record: Record) -> None:
-        for event, data in self._projection.apply(record.offset, record.value or b""):
+    def apply(self, record: Record, entry: DecodedEntry | None) -> list[tuple[EmittedEvent, bytes]]:
+        emitted = self._projection.apply(record.offset, record.value or b"", entry)
+        for event, data in emitted:
             self._events.append((record.offset, data))
             if isinstance(event, CreditGranted):
                 self._needed = len(self._events)
@@ -120,6 +122,7 @@ class _Intervals:
             if self._needed:
                 self.save()
             self._begin()
+        return emitted
 
     def save(self) -> None:
         """Records the deltas since the last saved state. Also stores a checkpoint if there was a credit."""
@@ -146,13 +149,14 @@ def _write_round(
     indexed = -1 if usable is None else usable.journal.offset
     # The last interval was not over. It is replayed again, and its checkpoint replaced.
     kept = [one for one in usable.checkpoints if one.position < history.position] if usable else []
-    intervals = _Intervals(store, history, kept, values)
+    intervals, events = _Intervals(store, history, kept, values), EventIndex(history, position=indexed)
     end = min(reader.end(JOURNAL, partition), indexed + 1 + _INTERVALS_A_ROUND * stores.INTERVAL)
     for record in reader.read(JOURNAL, partition, history.position + 1, end):
-        intervals.apply(record)
+        entry = decode_entry_with_event(record.value or b"")
+        events.add(record.value or b"", record.headers, entry, intervals.apply(record, entry))
         if record.offset > indexed:
             index_target_event(target_events, record)
-            facts.add_record(record)
+            facts.add_record(record, entry)
     intervals.save()
     (last,) = reader.read(JOURNAL, partition, end - 1, end)
     caught_up = end == reader.end(JOURNAL, partition)
@@ -171,6 +175,7 @@ def _write_round(
         extend_segments(reader, store, partition, usable.deltas if usable else (), intervals.deltas),
         _digest(intervals.values),
         usable.swept if usable else 0,
+        extend_segments(reader, store, partition, usable.events if usable else (), events.recent),
     )
     return catalog if commit_round(reader, store, partition, old, catalog) else None
 
@@ -181,8 +186,8 @@ def _resume(
     if catalog is None:
         return History(partition=partition), {}, TargetEvents(), Facts()
     reader.check_catalog(partition, catalog)
+    history = load_history(reader, partition, catalog)
     with decoding():
-        history = _history.decode(zlib.decompress(reader.load(partition, catalog.history, bytes)))
         target_events = unpack_target_events(reader.load(partition, catalog.target_events, Shards))
     values = name_values(credit_state(history))
     if _digest(values) != catalog.state_sha256:

@@ -7,6 +7,7 @@ from hashlib import sha256
 import msgspec
 from msgspec import Struct
 
+from garant.events import Source
 from services.sla.projections.engine.held_corrections import HeldCorrections
 from services.sla.projections.engine.ticket_store import TicketStore
 from services.sla.projections.engine.timeline_store import TimelineStore
@@ -23,6 +24,18 @@ EMPTY_DIGEST = sha256(b"").digest()
 def extend_digest(digest: bytes, data: bytes) -> bytes:
     """Returns the running digest after `data`: a journal entry, or an event that the projection emitted."""
     return sha256(digest + data).digest()
+
+
+def note_source(sources: dict[str, int], source: Source) -> bool:
+    """Notes an entry's `source` in `sources`, which is like `History.sources`. Returns False if the entry
+    repeats an earlier one."""
+    partition = f"{source.topic}/{source.partition}"
+    if source.repair:  # a repair's records have older offsets, so track them separately
+        partition += f"/repair/{source.repair}"
+    if source.offset <= sources.get(partition, -1):
+        return False
+    sources[partition] = source.offset
+    return True
 
 
 class InvalidEvent(ValueError):

@@ -15,13 +15,13 @@ from typing import Any
 from msgspec.structs import force_setattr
 
 from garant import events
-from garant.events import POSITION_PENDING, DecodedEntry, EmittedEvent, JournalEntry, JournalPosition, Source
+from garant.events import POSITION_PENDING, DecodedEntry, EmittedEvent, JournalEntry, JournalPosition
 from garant.events.codec import Undecodable, decode_entry, decode_entry_with_event, decode_event, encode
 from garant.money import Amount
 from services.sla.projections.engine import credits
 from services.sla.projections.engine.cohorts import Cohort, Cohorts
 from services.sla.projections.engine.held_corrections import HeldCorrections, HeldEvent
-from services.sla.projections.engine.history import History, InvalidEvent, extend_digest
+from services.sla.projections.engine.history import History, InvalidEvent, extend_digest, note_source
 from services.sla.projections.engine.marker import effective_event
 from services.sla.projections.engine.quiet_targets import QuietTargets, unaffected_until
 from services.sla.projections.engine.short_outages import changes_nothing
@@ -144,7 +144,7 @@ class SlaProjection:
         history.digest = extend_digest(history.digest, data)
         timers, now = self._timers, history.recorded_at
         emitted = self._run_due_timers() if timers.any_due(now) else []
-        if entry.source is None or self._is_new(entry.source):
+        if entry.source is None or note_source(history.sources, entry.source):
             emitted += self._apply_event(entry)
             if timers.any_due(now):
                 emitted += self._run_due_timers(known_at=now)
@@ -156,15 +156,6 @@ class SlaProjection:
             return decode_entry(data)
         except Undecodable as error:
             raise journal_corrupted(self.history.partition, offset, error) from None
-
-    def _is_new(self, source: Source) -> bool:
-        partition = f"{source.topic}/{source.partition}"
-        if source.repair:  # a repair's records have older offsets, so track them separately
-            partition += f"/repair/{source.repair}"
-        if source.offset <= self.history.sources.get(partition, -1):
-            return False
-        self.history.sources[partition] = source.offset
-        return True
 
     def _apply_event(self, entry: DecodedEntry | JournalEntry) -> Sequence[EmittedEvent]:
         try:

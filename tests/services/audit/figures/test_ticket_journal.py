@@ -11,6 +11,8 @@ from garant.terms import BUILT_IN, Allowances, FirstResponseTerms
 from services.audit.figures.account_month import read_account_month
 from services.audit.replay.replica import JournalReplica
 from services.audit.reports.report_store import ReportStore
+from services.sla.checkpoints.event_index import EventIndex
+from services.sla.checkpoints.saved_facts import SavedPartition
 from shared.figures.month_wording import word_ticket_changes
 from tests.services.audit.kit.replicas import replica_of
 from tests.services.sla.kit.other_terms import publish
@@ -108,10 +110,12 @@ def test_a_moved_ticket_counts_once_whichever_half_of_the_move_comes_first(withd
         assert (outcomes(replica), outcomes(replica, "A-2")) == ({}, {"T-2": "late"})
 
 
-def test_a_move_is_known_after_a_restart_from_snapshots():
+def test_a_move_is_known_after_a_restart_from_checkpoints():
     replica = replica_of(*two_partitions(TEN))
     with replica.reading() as histories:
-        replica.restart(histories.values(), dict(replica._facts))
+        replica.restart(
+            [SavedPartition(one, replica._facts[n], EventIndex(one)) for n, one in histories.items()]
+        )
     assert outcomes(replica) == {}
 
 

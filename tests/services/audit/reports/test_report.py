@@ -20,6 +20,9 @@ from garant.time import DAY
 from services.audit.figures.period_figures import month_of_credit
 from services.audit.figures.responses import counted_severity
 from services.audit.reports import report_store
+from services.sla.checkpoints.event_index import EventIndex
+from services.sla.checkpoints.saved_facts import SavedPartition
+from services.sla.late_facts.facts import Facts
 from services.sla.projections.measures.subscriptions import daily_rate
 from shared import calendar
 from tests.services.audit.kit.reported_story import Reported
@@ -286,7 +289,7 @@ def test_a_replica_that_begins_anew_voids_the_report_until_it_is_whole_again():
     kept = november().projection.history
     kept.subscriptions |= subscribed().projection.history.subscriptions
     kept.subscriptions["S-2"] = replace(kept.subscriptions["S-1"], account="A-2", subscription="S-2")
-    reported.replica.restart([kept])
+    reported.replica.restart([SavedPartition(kept, Facts(), EventIndex(kept))])
     reported.store.refresh(reported.story.now, 0)
     with pytest.raises(Unavailable, match="being prepared"):
         reported.store.read()
