@@ -5,6 +5,7 @@ from typing import Annotated
 from fastapi import APIRouter, Query, Response
 from msgspec.structs import replace
 
+from garant.client.fields import Time
 from garant.client.status.explanations import OVER_LIMIT, Explanation, ExplanationProgress
 from garant.client.status.late_facts import for_customer
 from garant.errors import NotFound
@@ -12,13 +13,18 @@ from garant.events import Evidence, TargetStateChanged
 from garant.events.codec import encode
 from services.audit.evidence.api import Wait
 from services.audit.explanations.credit_explanations import CreditExplanations, ExplanationTask
+from services.audit.replay.past_journal import check_past
 from services.sla.checkpoints.credit_revisions import UnknownCredit
+from shared.clock import wall_clock
 from shared.locations.monitors import REPORTED_BY
 from shared.runtime.background_tasks import wait_in_thread
 from shared.web.api import AnyId
 
 Revision = Annotated[int | None, Query(description="The last revision that you know of, to bypass the cache")]
 After = Annotated[int | None, Query(description="Wait only for a later `step`, not for the whole answer")]
+AsOf = Annotated[
+    Time | None, Query(description="Answer with what the journal knew then. This takes a replay")
+]
 
 
 def explanation_routes(explanations: CreditExplanations) -> APIRouter:
@@ -31,9 +37,13 @@ def explanation_routes(explanations: CreditExplanations) -> APIRouter:
         revision: Revision = None,
         after: After = None,
         wait: Wait = True,
+        as_of: AsOf = None,
     ) -> Response:
         """Why a credit was granted, with its proof by replay. Ask again until the answer `is_done`."""
-        return _respond(await wait_in_thread(explanations.explain, credit, account, revision, after, wait))
+        check_past(as_of or 0, wall_clock())
+        return _respond(
+            await wait_in_thread(explanations.explain, credit, account, revision, after, wait, as_of)
+        )
 
     return routes
 

@@ -37,14 +37,20 @@ class CreditExplanations:
         self._tasks = BackgroundTasks[ExplanationTask]("explanation", _KEPT_MOST, _AT_A_TIME)
 
     def explain(
-        self, credit: str, account: str | None, revision: int | None, after: int | None, wait: bool
+        self,
+        credit: str,
+        account: str | None,
+        revision: int | None,
+        after: int | None,
+        wait: bool,
+        as_of: int | None = None,
     ) -> ExplanationTask:
         """Explains a credit in the background, unless a fresh explanation of that `revision` exists. With
         `wait`, waits briefly until the task is done or has completed more than `after` steps.
 
         A request that waits also gets a recent failure, instead of starting anew. Otherwise polls that
         alternate between two instances might never see the failure."""
-        known = self._tasks.find(key := (account, credit, revision))
+        known = self._tasks.find(key := (account, credit, revision, as_of))
         fresh_since = max(monotonic() - _FRESH_S, 0 if after else self._replica.changed_at)
         is_old = known is not None and known.ended_at < fresh_since
         if known and known.problem and wait and not is_old:
@@ -52,14 +58,14 @@ class CreditExplanations:
         return self._tasks.request(
             key,
             ExplanationTask,
-            partial(self._explain, credit, account),
+            partial(self._explain, credit, account, as_of),
             again=is_old,
             wait_s=_WAIT_S if wait else 0,
             is_enough=lambda task: after is not None and task.step > after,
         )
 
-    def _explain(self, credit: str, account: str | None, task: ExplanationTask) -> None:
-        for found in explain_progressively(self._kafka, credit, account):
+    def _explain(self, credit: str, account: str | None, as_of: int | None, task: ExplanationTask) -> None:
+        for found in explain_progressively(self._kafka, credit, account, as_of):
             with self._tasks.changed:
                 task.found, task.step = found, task.step + 1
                 self._tasks.changed.notify_all()

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from contextlib import suppress
+from itertools import islice
 
 from msgspec.structs import replace
 
@@ -11,9 +12,10 @@ from garant.client.status.explanations import Explanation
 from garant.events import CreditGranted
 from garant.events.restatements import encode_without_digest
 from garant.money import format_amount
+from garant.time import format_instant
 from services.audit.explanations.explanation import CreditNotInJournal
 from services.audit.explanations.present_explanation import explain_present
-from services.audit.explanations.ungranted_credit import find_ungranted
+from services.audit.replay.past_journal import PastJournal
 from services.sla.checkpoints import store
 from services.sla.checkpoints.check import CheckedCheckpoints, check_checkpoints
 from services.sla.checkpoints.credit_revisions import (
@@ -48,10 +50,7 @@ def prove_credit(
             return explain_from_checkpoints(settings, credit)
         except CheckpointUnusable as error:
             notes.append(f"The journal is replayed from its beginning, because {error}.")
-    try:
-        revisions = find_revisions(settings, credit)
-    except UnknownCredit as error:
-        raise UnknownCredit(find_ungranted(settings, credit) or str(error)) from None
+    revisions = find_revisions(settings, credit)
     last = revisions[-1].credit.journal
     if notes and last.offset >= store.INTERVAL:
         report(notes[0])
@@ -61,6 +60,20 @@ def prove_credit(
         replay = replay_records(records, revisions, history, check.applied, check.facts)
     found = explain_divergence(settings, revisions, replay) or explain_present(settings, revisions, replay)
     return replace(found, replay_notes=(*notes, *found.replay_notes, *_describe(check.result)))
+
+
+def prove_past_credit(
+    settings: KafkaSettings, credit: str, as_of: int, account: str | None = None
+) -> Explanation:
+    """Explains a credit with what the journal had recorded by the time `as_of` (ms), by a replay from the
+    beginning. Raises like `prove_credit`."""
+    journal, revisions = PastJournal(KafkaJournal(settings), as_of), []
+    for one in find_revisions(settings, credit, account=account):
+        if any(islice(journal.read_partition(one.credit.journal.partition, one.credit.journal.offset), 1)):
+            revisions.append(one)
+    if not revisions:
+        raise UnknownCredit(f"Credit {credit} had not been granted at {format_instant(as_of)}.")
+    return explain_present(settings, revisions, replay_credit(settings, revisions), journal)
 
 
 def explain_divergence(

@@ -14,14 +14,17 @@ from services.sla.checkpoints.credit_revisions import CreditRevision, ReplayedCr
 from services.sla.checkpoints.replay import load_latest_state
 from services.sla.projections.engine.sla_projection import JournalCorrupted, SlaProjection
 from services.sla.projections.measures.availability import SubscriptionView
-from services.sla.runtime.journal import KafkaJournal
+from services.sla.runtime.journal import Journal, KafkaJournal
 from shared.settings import KafkaSettings
 
 
 def explain_present(
-    settings: KafkaSettings, revisions: Sequence[CreditRevision], replay: ReplayedCredit
+    settings: KafkaSettings,
+    revisions: Sequence[CreditRevision],
+    replay: ReplayedCredit,
+    journal: Journal | None = None,
 ) -> Explanation:
-    """Explains a credit with up-to-date figures, for which it reads the journal to its end.
+    """Explains a credit with up-to-date figures, for which it reads `journal`, or else Kafka's, to its end.
 
     The proof and `late_facts` still describe the last revision. Modifies `replay`. Raises CheckpointUnusable,
     and the errors of `explain_credit` and `read_topic`.
@@ -35,7 +38,7 @@ def explain_present(
         offset = history.position
     projection = SlaProjection(history)
     try:
-        for record in KafkaJournal(settings).read_partition(history.partition, offset + 1):
+        for record in (journal or KafkaJournal(settings)).read_partition(history.partition, offset + 1):
             if record.offset > history.position:
                 projection.apply(record.offset, record.value or b"")
             if (found := target_event(record)) is not None:

@@ -17,7 +17,11 @@ from garant.client.status.explanations import Explanation
 from garant.client.status.late_facts import LateFact
 from garant.events import Credit
 from garant.time import DAY, parse_instant
-from services.audit.explanations.credit_proof import explain_divergence, explain_from_checkpoints
+from services.audit.explanations.credit_proof import (
+    explain_divergence,
+    explain_from_checkpoints,
+    prove_past_credit,
+)
 from services.audit.explanations.explanation import explain_credit
 from services.audit.explanations.location_results import find_location_results
 from services.audit.explanations.present_explanation import explain_present
@@ -54,17 +58,17 @@ class Proof(Struct, frozen=True):
 
 
 def explain_progressively(
-    settings: KafkaSettings, credit: str, account: str | None = None
+    settings: KafkaSettings, credit: str, account: str | None = None, as_of: int | None = None
 ) -> Iterator[Explanation]:
     """Yields ever fuller explanations of the credit with the id `credit`: what happened, what each location
     saw, and the proof by replay. The work runs in other processes. With `account`, only that account's
-    credits are searched.
+    credits are searched. With `as_of` (ms), later entries of the journal are ignored.
 
     Raises UnknownCredit, CreditNotInJournal, and the errors of a replay.
     """
     explained, proof = None, None
     for _, explained_part in run_tasks(
-        [partial(_explain_from_checkpoints, settings, credit, account)], 2, (__name__,)
+        [partial(_explain_with_proof, settings, credit, account, as_of)], 2, (__name__,)
     ):
         if explained_part is not None:
             explained = explained_part
@@ -84,12 +88,15 @@ def explain_progressively(
             yield explained if proof is None else _add_proof(explained, proof)
 
 
-def _explain_from_checkpoints(
-    settings: KafkaSettings, credit: str, account: str | None
+def _explain_with_proof(
+    settings: KafkaSettings, credit: str, account: str | None, as_of: int | None
 ) -> Iterator[Explanation]:
     """Yields the explanation without and then with probe results, or nothing if checkpoints are unusable."""
     try:
-        explanation = explain_from_checkpoints(settings, credit, account)
+        if as_of is None:
+            explanation = explain_from_checkpoints(settings, credit, account)
+        else:
+            explanation = prove_past_credit(settings, credit, as_of, account)
     except CheckpointUnusable as error:
         log.info("explanation.full-replay", credit=credit, reason=str(error))
         return

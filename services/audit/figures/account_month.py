@@ -302,14 +302,20 @@ def _responses(
         ticket = history.tickets[name]
         received_in = calendar.month_of(calendar.local_date(ticket.received_at, history.terms.zone))
         if received_in == month and journal.is_request(name, ticket):
-            yield FirstResponse(
-                ticket=name,
-                subscription=ticket.subscription or None,
-                severity=counted_severity(ticket),
-                received_at=ticket.received_at,
-                due_at=promised_due_at(ticket, history.terms),
-                responded_at=ticket.response_at,
-                outcome=response_outcome(ticket, history.terms),
-                resolution=resolution_of(ticket),
-                changes=journal.read_changes(ticket.account, name),
-            )
+            yield first_response(history, journal, name)
+
+
+def first_response(history: History, journal: TicketJournal, name: str) -> FirstResponse:
+    """The deadlines of the ticket `name`, and what became of them."""
+    ticket = history.tickets[name]
+    return FirstResponse(
+        ticket=name,
+        subscription=ticket.subscription or None,
+        severity=counted_severity(ticket),
+        received_at=ticket.received_at,
+        due_at=promised_due_at(ticket, history.terms),
+        responded_at=ticket.response_at,
+        outcome=response_outcome(ticket, history.terms),
+        resolution=resolution_of(ticket),
+        changes=journal.read_changes(ticket.account, name),
+    )

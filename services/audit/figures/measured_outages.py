@@ -86,10 +86,10 @@ def list_outages(
         starts_at, ends_at = down[0][0], down[-1][1] if index in abandoned else recovered_at.get(index)
         maintenance: PlannedDowntime | None = None
         since = starts_at
-        for _, until in _overlapping(planned, starts_at, starts_at + 1):
+        for _, until in overlapping(planned, starts_at, starts_at + 1):
             since = until + grace_ms(until)
             maintenance, since = ("within", NEVER) if (ends_at or end) < since else ("overrun", since)
-        own_gaps = clip(_overlapping(gaps, starts_at, ends_at or end), starts_at, ends_at or end)
+        own_gaps = clip(overlapping(gaps, starts_at, ends_at or end), starts_at, ends_at or end)
         outages.append(
             MeasuredOutage(starts_at, ends_at, down, own_gaps, maintenance, index in abandoned, since)
         )
@@ -105,7 +105,7 @@ def combine_outages(outages: Iterable[MeasuredOutage], counted: Sequence[DownSpa
     every = sorted(outages, key=lambda one: one.starts_at)
     starts, combined = [one.starts_at for one in every], []
     for start, end in merge_overlaps((one.starts_at, one.ends_at or NEVER) for one in every):
-        if down := clip(_overlapping(counted, start - 1, end), start - 1, end):
+        if down := clip(overlapping(counted, start - 1, end), start - 1, end):
             parts = every[bisect_left(starts, start) : bisect_left(starts, end)]
             gaps = merge_overlaps(gap for one in parts for gap in one.gaps)
             maintenance = min((one.maintenance for one in parts), key=_WORST_FIRST.index)
@@ -120,6 +120,6 @@ def maintenance_spans(line: Timeline) -> list[DownSpan]:
     return merge_overlaps(span for one in line.maintenance.values() for span in one.spans)
 
 
-def _overlapping(spans: Sequence[DownSpan], start: int, end: int) -> Sequence[DownSpan]:
+def overlapping(spans: Sequence[DownSpan], start: int, end: int) -> Sequence[DownSpan]:
     """The ordered `spans` that overlap [start, end). A target can have thousands, too many to scan."""
     return spans[bisect_right(spans, start, key=itemgetter(1)) : bisect_left(spans, end, key=itemgetter(0))]

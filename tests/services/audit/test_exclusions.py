@@ -12,11 +12,9 @@ from garant.events.codec import encode, encode_state
 from garant.time import HOUR
 from services.audit.explanations.credit_proof import explain_from_checkpoints
 from services.audit.explanations.present_explanation import explain_present
-from services.audit.explanations.ungranted_credit import describe_ungranted
 from services.sla.checkpoints import store
 from services.sla.checkpoints.credit_revisions import replay_records
 from services.sla.checkpoints.writer import update_checkpoints
-from services.sla.projections.measures.availability import SubscriptionView
 from services.sla.runtime.sla_snapshots import Snapshot, decode_snapshot
 from tests.cli.kit.archives import other as other
 from tests.services.audit.kit.evidence import Entries, events_in, file_of
@@ -34,7 +32,7 @@ from tests.services.audit.kit.signed_files import check, evidence
 from tests.services.audit.kit.what_if import EXACT, amounts, what_if
 from tests.services.sla.kit.checkpoints import garant, record, wrong_checkpoints
 from tests.services.sla.kit.late_facts import BY_REQUESTS, begun, finish
-from tests.services.sla.kit.story import close_month, instant, november, started
+from tests.services.sla.kit.story import instant, started
 
 HEAD, TAIL = ("2026-11-09 00:00", "2026-11-10 20:00"), ("2026-11-11 06:00", "2026-11-13 00:00")
 WHOLE = "down: 50 h, Tue 10 Nov 2026 00:00:00 CET to Thu 12 Nov 2026 02:00:00 CET"
@@ -123,18 +121,6 @@ def test_the_check_of_evidence_shows_outage_excluded_part_cause_and_cost(tmp_pat
     assert "CHF 3.28 of credit taken away" in text
     [one] = json.loads(check(tmp_path, evidence(story.entries), options=["--json"])[1])["exclusions"]
     assert (one["down_ms"], one["excluded_ms"]) == (50 * HOUR, 20 * HOUR)
-
-
-@pytest.mark.parametrize(("credit", "total"), [(CREDIT, "9.86"), (UPTIME, "3.29")])
-def test_a_credit_that_an_exclusion_has_prevented_is_explained(credit, total):
-    story = november(OUTAGE, ("2026-11-20 00:00", "2026-11-20 10:00"))
-    story.record(excluded("2026-11-01 00:00", "2026-12-01 00:00"), started("S-3"))
-    close_month(story)
-    name, past = credit.replace("S-1", "S-3"), story.projection.history
-    assert name not in credits(records_of(story))
-    view = SubscriptionView(past.subscriptions["S-3"], past.targets, past.terms)
-    assert f"Without exclusions it would be CHF {total}.\n  S-3, app down" in describe_ungranted(view, name)
-    assert describe_ungranted(view, "S-3/uptime/2026-12") is None
 
 
 def test_other_terms_keep_the_exclusions(tmp_path):

@@ -1,0 +1,33 @@
+"""How a reader of sentences about the history wants things named."""
+
+from collections.abc import Callable, Mapping
+from typing import NamedTuple
+
+from garant.choices import Language
+from garant.money import format_amount
+from shared.figures.late_wording import late_locale
+from shared.locales.locale import Locale
+
+
+class Names(NamedTuple):
+    """The reader's language and time zone, and the names to show instead of ids. `severities` has the
+    vendor's own names."""
+
+    language: Language
+    zone: str
+    target: Callable[[str], str] = str
+    person: Callable[[str], str] = str
+    severities: Mapping[str, str] = {}
+
+    @property
+    def locale(self) -> Locale:
+        return late_locale(self.language)
+
+    def time(self, ms: int) -> str:
+        return self.locale.instant(ms, self.zone)
+
+    def money(self, hundredths: int, currency: str) -> str:
+        return self.locale.money(format_amount(hundredths), currency).strip()
+
+    def severity(self, severity: str) -> str:
+        return self.severities.get(severity) or self.locale.text(f"severity_{severity}")
