@@ -13,6 +13,7 @@ from services.console.screens.customers import (
     subscriptions,
     target_picker,
     usage,
+    verdicts,
 )
 from services.console.screens.customers.screen import SCREEN
 
@@ -30,4 +31,5 @@ __all__ = [
     "subscriptions",
     "target_picker",
     "usage",
+    "verdicts",
 ]

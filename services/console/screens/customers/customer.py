@@ -31,6 +31,7 @@ from garant.client.billing.usage import LIST_USAGE
 from garant.client.sla import LIST_TARGET_STATES, TargetStateResponse
 from garant.client.status.account_month import GET_ACCOUNT_MONTH, LIST_CONSEQUENCES, AccountMonth
 from garant.client.status.budgets import LIST_ACCOUNT_BUDGETS
+from garant.client.status.events import LIST_EVENTS
 from garant.client.status.late_facts import LIST_LATE_FACTS
 from garant.client.status.targets import GET_MEASURING
 from garant.client.support.contacts import (
@@ -50,6 +51,7 @@ from services.console.screens.customers.address import describe_vat
 from services.console.screens.customers.screen import SCREEN
 from services.console.staff.open_items import open_item_tasks
 from services.console.staff.request import RequestContext, StaffRequest
+from services.console.staff.timeline import LATEST, list_lines
 from shared.calendar import add_months, month_of
 from shared.figures.month_wording import name_period
 from shared.locales.postal_address import format_address
@@ -68,6 +70,7 @@ _MISSING = (404,)
 class Month(Struct, frozen=True):
     """A month of a subscription. `figures` come from billing, and are None until the month is closed."""
 
+    id: str
     name: str
     short_name: str
     figures: MonthResponse | None
@@ -151,6 +154,7 @@ def show(request: StaffRequest, account: str) -> Response:
         late_facts = _or_empty(status.call(LIST_LATE_FACTS, account, unless=NO_BUDGETS))
         notes = _or_empty(status.call(LIST_CONSEQUENCES, account, unless=NO_BUDGETS, **dict(reviews() or {})))
         wait_for_month = status.call(GET_ACCOUNT_MONTH, account, "current", unless=NO_BUDGETS)
+        timeline = status.call(LIST_EVENTS, account=account, **LATEST)
         measuring = status.call(GET_MEASURING, target=named) if targets else dict
     down = _read_down(request, named) if targets else []
 
@@ -207,6 +211,7 @@ def show(request: StaffRequest, account: str) -> Response:
         domains=domains(),
         tickets=tickets(),
         measuring=measuring(),
+        timeline=list_lines(request, timeline()),
     )
 
 
@@ -255,6 +260,7 @@ def _details(
     figures = {one.month: one for one in found.months if one.subscription == id}
     months = [
         Month(
+            f"{month:%Y-%m}",
             request.locale.month(month),
             request.locale.translations["months_short"][month.month - 1],
             figures.get(f"{month:%Y-%m}"),

@@ -13,6 +13,7 @@ from garant.choices import Role
 from garant.client import RequestRefused, quote_path
 from garant.client.endpoint import Endpoint
 from garant.client.status.budgets import LIST_BUDGET_CAUSES
+from garant.client.status.events import LIST_EVENTS
 from garant.client.status.locations import (
     GET_LOCATION,
     LIST_DISAGREEMENTS,
@@ -24,6 +25,7 @@ from garant.client.status.targets import CORRECT_DOWNTIME, GET_TARGET
 from garant.errors import OperatorError
 from garant.events import Event, State
 from garant.time import format_instant, parse_instant
+from services.console.lookups.batch import Batch
 from services.console.lookups.budgets import BudgetWording, fetch_budgets
 from services.console.screens.status_page.screen import name_components
 from services.console.screens.targets.check_options import list_options
@@ -31,6 +33,7 @@ from services.console.screens.targets.dependents import read_dependents
 from services.console.screens.targets.outage_summary import summarize_outage
 from services.console.screens.targets.screen import SCREEN, address_of, describe_result, grey_out_old
 from services.console.staff.request import RequestContext, StaffRequest
+from services.console.staff.timeline import LATEST, list_lines
 from shared.imports.outages.run_import import digest_of
 from shared.imports.outages.spans import ObservedSpan, correction_event
 from shared.pages.forms import local_moment, name_choices
@@ -56,6 +59,9 @@ def show(request: StaffRequest, target: str) -> Response:
     causes = request.start(lambda: fetch_budgets(request.status, LIST_BUDGET_CAUSES, target=target, limit=5))
     unconfirmed = request.start(lambda: _read_doubts(request, LIST_UNCONFIRMED_OUTAGES, target))
     disagreements = request.start(lambda: _read_doubts(request, LIST_DISAGREEMENTS, target))
+    is_poll = request.request.headers.get("hx-target") == "now-found"  # every 2 s, for the results alone
+    with Batch(request, request.status) as status:
+        timeline = None if is_poll else status.call(LIST_EVENTS, target=target, **LATEST)
     dependents = read_dependents(request, [target]).get(target)
     results = {
         (one.check, one.location): grey_out_old(
@@ -65,7 +71,6 @@ def show(request: StaffRequest, target: str) -> Response:
     }
     added = {one.location: one for one in request.status.call(LIST_LOCATIONS)}
     monitors = [one for one in details.locations if one in added and added[one].monitor]
-    is_poll = request.request.headers.get("hx-target") == "now-found"  # every 2 s, for the results alone
     if is_poll:
         monitors = []
     suggested = (
@@ -86,6 +91,7 @@ def show(request: StaffRequest, target: str) -> Response:
         options={one.check: lines for one in details.checks if (lines := list_options(request.locale, one))},
         dependents=dependents,
         causes=causes(),
+        timeline=list_lines(request, timeline and timeline()),
         unconfirmed_outages=unconfirmed(),
         disagreements=disagreements(),
         wording=BudgetWording(request.locale.language),
