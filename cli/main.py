@@ -101,7 +101,8 @@ app = _Garant(
         },
         "Audit": {
             "activity": ("cli.commands.activity:activity", "List who changed what."),
-            "explain": ("cli.audit.explain:explain", "Explain and verify a credit."),
+            "events": ("cli.audit.events:events", "List the history of a customer, target or ticket."),
+            "explain": ("cli.audit.explain:explain", "Explain a credit, or why there is none."),
             "evidence": ("cli.audit.evidence:evidence", "Write a customer's own history as a replay file."),
             "replay": ("cli.audit.replay:replay", "Replay a history and print the resulting events."),
             "verify": ("cli.audit.verify:verify", "Compare topics and ledger with a replay."),

@@ -79,6 +79,18 @@ def _read_instant(text: str) -> str:
     return format_instant(instant)
 
 
+def _read_day_or_instant(text: str) -> str:
+    if ":" in text:
+        return _read_instant(text)
+    try:
+        return _read_date(text)
+    except UnreadableValue as error:
+        if not isinstance(error, AmbiguousValue):
+            with suppress(UnreadableValue):
+                return _read_month(text)
+        raise
+
+
 def _duration_in(unit: str, unit_ms: int) -> TypedValue:
     def read(text: str) -> int:
         from shared.user_input.durations import read_duration
@@ -139,6 +151,8 @@ MONTH = TypedValue("month", _read_month)
 """The parameter type for a month, which it converts to the form "2027-02"."""
 INSTANT = TypedValue("instant", _read_instant)
 """The parameter type for a point in time, which it converts to RFC 3339 in UTC."""
+DAY_OR_INSTANT = TypedValue("time", _read_day_or_instant)
+"""The parameter type for a month, a date or a point in time, which it converts like the three above."""
 MINUTES, SECONDS = _duration_in("minutes", MINUTE), _duration_in("seconds", SECOND)
 """Parameter types that convert a duration to whole minutes or seconds. A bare number is in that unit."""
 CURRENCY = TypedValue("currency", _read_currency)

@@ -9,6 +9,7 @@ from services.audit.budgets.api import account_budget_routes, budget_routes, kee
 from services.audit.budgets.budget_book import BudgetBook
 from services.audit.changes.api import change_routes
 from services.audit.changes.recent_changes import RecentChanges
+from services.audit.events.api import event_routes
 from services.audit.evidence.api import Sign, evidence_routes, portal_evidence_routes
 from services.audit.evidence.builder import EvidenceBuilder
 from services.audit.explanations.api import explanation_routes, portal_explanation_routes
@@ -21,6 +22,7 @@ from services.audit.replay.follow_journal import follow_journal
 from services.audit.replay.replica import JournalReplica
 from services.audit.reports.api import keep_report_ready, report_routes
 from services.audit.reports.report_store import ReportStore
+from services.audit.verdicts.api import verdict_routes
 from services.audit.what_if.api import what_if_routes
 from shared.database import Clock
 from shared.service.service_runner import Task
@@ -71,6 +73,8 @@ class Audit:
             budget_routes(self.budgets, targets.name),
             evidence_routes(self._evidence, sign, page_url),
             explanation_routes(CreditExplanations(self._kafka, replica)),
+            verdict_routes(replica, self._kafka, clock),
+            event_routes(replica),
             gap_routes(self._kafka, clock),
         ]
 

@@ -161,6 +161,8 @@ LAYERS = {
         "what_if",
         "evidence",
         "explanations",
+        "verdicts",
+        "events",
         "changes",
     ),
     "services/console": (
