@@ -10,6 +10,7 @@ from msgspec.structs import asdict
 from sqlalchemy import Engine, select, text
 
 from garant.client.billing.credits import GoodwillResponse, GoodwillSums
+from garant.client.fields import Time
 from garant.errors import InvalidRequest
 from garant.events import CreditDecision
 from garant.events.billing import GOODWILL
@@ -79,12 +80,20 @@ def goodwill_routes(engine: Engine, limits: CreditLimits, clock: Clock) -> APIRo
         return _add_totals(lines) | {"is_repeat": not lines}
 
     @routes.get("/goodwill", response_model=GoodwillSums)
-    def sum_up(first: AnyId = "0000-01", last: AnyId = "9999-12", account: AnyId | None = None) -> Any:
-        """Sums the goodwill given from the month `first` to `last`, without withdrawn or declined amounts."""
+    def sum_up(
+        first: AnyId = "0000-01",
+        last: AnyId = "9999-12",
+        account: AnyId | None = None,
+        as_of: Time | None = None,
+    ) -> Any:
+        """Sums the goodwill given from the month `first` to `last`, without withdrawn or declined amounts.
+        With `as_of`, only what had been booked by then counts."""
         total = Counter[str]()
         months, accounts = defaultdict[str, Counter[str]](Counter), defaultdict[str, Counter[str]](Counter)
         query = select(*ledger_entries.c["account", "period", "currency", "amount"])
         query = query.where((ledger_entries.c.kind == "credit") | IS_DECLINE)
+        if as_of is not None:
+            query = query.where(ledger_entries.c.booked_at <= as_of)
         with read_transaction(engine) as connection:
             for row in connection.execute(query.where(text(IS_GOODWILL))):
                 month = f"{local_date(parse_instant(row.period), limits.zone):%Y-%m}"
