@@ -31,6 +31,7 @@ from services.audit.budgets.budget_book import BudgetBook
 from services.audit.figures.api import account_routes, late_fact_routes
 from services.audit.replay.replica import JournalReplica
 from services.audit.reports.api import report_routes
+from services.audit.reports.past_reports import PastReports
 from services.audit.reports.report_store import ReportStore
 from services.billing.api import build_api as build_billing
 from services.billing.settings import BillingSettings
@@ -38,6 +39,7 @@ from services.billing.statements.api import statement_routes
 from services.billing.statements.sources import Sources
 from services.billing.tables import subscription_events
 from services.sla.app import target_states
+from services.sla.runtime.journal import KafkaJournal
 from services.status.api import build_api as build_status
 from services.status.page.history.projection import PageProjection
 from services.status.page.subscribers.webhooks.addresses import AddressRules
@@ -185,7 +187,7 @@ class Services:
             target_routes(projection, views, results, publisher, clock),
             terms_routes(engine, projection, publisher, PeerClient(SUPPORT.url, lambda: TOKEN, ""), clock),
             measuring_routes(projection, views, clock),
-            report_routes(self.report, clock),
+            report_routes(self.report, PastReports(KafkaJournal(kafka), self.replica), clock),
             budget_routes(self.budgets),
             late_fact_routes(self.replica),
             *of_accounts,

@@ -3,18 +3,19 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 from typing import Any
 
 import click
 
-from cli.terminal.options import json_option
+from cli.terminal.options import as_of_option, json_option
 from cli.terminal.output import print_json, print_table
 from cli.terminal.typed_values import MONTH
 from garant.client import BILLING, STATUS, RequestRefused
 from garant.client.billing.credits import SUM_GOODWILL, GoodwillSums
 from garant.client.billing.customers import LIST_CUSTOMERS
 from garant.client.status.report import (
-    GET_REPORT,
+    POLL_REPORT,
     CustomerReport,
     MonthReport,
     Report,
@@ -24,6 +25,7 @@ from garant.client.status.report import (
     ReportResponses,
 )
 from garant.client.tokens import TokenMissing
+from garant.time import format_instant
 from shared.figures.report_csv import CSV_FORMATS, SEVERITIES, write_report_csv
 from shared.locales.durations import format_minutes
 
@@ -35,6 +37,7 @@ from shared.locales.durations import format_minutes
 @click.option(
     "--by", type=click.Choice(["month", "customer"]), default="month", show_default=True, help="The rows."
 )
+@as_of_option
 @json_option
 @click.option("--csv", "as_csv", is_flag=True, help="Print CSV for a spreadsheet instead of a table.")
 @click.option(
@@ -47,6 +50,7 @@ def report(
     last: str | None,
     account: str | None,
     by: str,
+    as_of: str | None,
     as_json: bool,
     as_csv: bool,
     csv_format: str | None,
@@ -62,12 +66,18 @@ def report(
         raise click.UsageError("Choose either --json or --csv.")
     lists_customers = by == "customer" or as_json
     query: dict[str, Any] = {"from": first, "to": last, "limit": None if lists_customers else 0}
-    found = STATUS.call(GET_REPORT, account=account, **query)
+    ask = partial(STATUS.call, POLL_REPORT, account=account, as_of=as_of, **query)
+    if (found := ask()) is None:
+        click.echo("Replaying the journal, which can take a few minutes.", err=True)
+    while found is None:  # the service waits a moment before each answer
+        found = ask()
     if found.is_updating:
         click.echo("warning: the latest changes are still being added; try again in a minute", err=True)
     names = _read_names(account) if found.customers else {}
     try:
-        goodwill = BILLING.call(SUM_GOODWILL, first=found.first_month, last=found.last_month, account=account)
+        goodwill = BILLING.call(
+            SUM_GOODWILL, first=found.first_month, last=found.last_month, account=account, as_of=as_of
+        )
     except (RequestRefused, TokenMissing) as problem:
         click.echo(f"warning: any goodwill is missing. {problem}", err=True)
         goodwill = GoodwillSums(total={}, months={}, accounts={})
@@ -92,12 +102,14 @@ def _read_names(account: str | None) -> dict[str, str]:
 
 def _print_report(found: Report, by: str, names: dict[str, str]) -> None:
     period, total = f"{found.first_month} to {found.last_month}", found.total
+    if found.is_past:
+        click.echo(f"As of {format_instant(found.as_of)}. What was recorded later is left out.")
     if not found.customer_count:
         earliest = found.earliest_month
-        advice = "Start one with `garant subscription start`."
+        advice = "" if found.is_past else "Start one with `garant subscription start`."
         if earliest:
             advice = f"For all there is, add --from {earliest} --to {found.present_month}."
-        click.echo(f"No subscription was in service from {period}. {advice}")
+        click.echo(f"No subscription was in service from {period}. {advice}".rstrip())
         return
     click.echo(f"{found.account or 'All customers'}, {period} ({found.zone})\n")
     months = [row for row in found.months if row.month >= (found.earliest_month or "")]

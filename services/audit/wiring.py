@@ -21,9 +21,11 @@ from services.audit.previews.api import credit_preview_routes
 from services.audit.replay.follow_journal import follow_journal
 from services.audit.replay.replica import JournalReplica
 from services.audit.reports.api import keep_report_ready, report_routes
+from services.audit.reports.past_reports import PastReports
 from services.audit.reports.report_store import ReportStore
 from services.audit.verdicts.api import verdict_routes
 from services.audit.what_if.api import what_if_routes
+from services.sla.runtime.journal import KafkaJournal
 from shared.database import Clock
 from shared.service.service_runner import Task
 from shared.settings import KafkaSettings
@@ -68,7 +70,7 @@ class Audit:
             expected_credit_routes(replica, clock),
             credit_preview_routes(self._kafka, clock),
             what_if_routes(self._kafka),
-            report_routes(self._report, clock),
+            report_routes(self._report, PastReports(KafkaJournal(self._kafka), replica), clock),
             account_budget_routes(replica, clock),
             budget_routes(self.budgets, targets.name),
             evidence_routes(self._evidence, sign, page_url),

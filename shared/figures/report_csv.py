@@ -27,7 +27,8 @@ def write_report_csv(
     report: Report, by: str, names: Mapping[str, str], csv_format: str, goodwill: GoodwillSums | None = None
 ) -> bytes:
     """Writes the response of `GET /report` as CSV, with a row for each month or customer, as `by` says. Each
-    currency has its own columns, and there is no totals row, so any column of amounts can be summed."""
+    currency has its own columns, and there is no totals row, so any column of amounts can be summed. A
+    report of the past has its time in a last column."""
     delimiter, decimal_mark = CSV_FORMATS[csv_format]
     text = io.StringIO()
     writer = csv.writer(text, delimiter=delimiter)
@@ -37,15 +38,16 @@ def write_report_csv(
     columns = _figures(data["total"], data["total"])
     currencies = sorted(goodwill.total) if goodwill else []
     given = dict(goodwill.months if by == "month" else goodwill.accounts) if goodwill else {}
+    past = {"as_of": data["as_of"]} if report.is_past else {}
 
     def write(key: str, label: str, values: list[str | int | None]) -> None:
         sums = given.pop(key, {})
         values += [sums.get(currency, "0.00") for currency in currencies]
         if decimal_mark != ".":
             values = [one.replace(".", decimal_mark) if isinstance(one, str) else one for one in values]
-        writer.writerow([as_text_cell(key), as_text_cell(label), *values])
+        writer.writerow([as_text_cell(key), as_text_cell(label), *values, *past.values()])
 
-    writer.writerow([*head, *columns, *(f"goodwill_{currency}" for currency in currencies)])
+    writer.writerow([*head, *columns, *(f"goodwill_{currency}" for currency in currencies), *past])
     for row in data["months" if by == "month" else "customers"]:
         if by == "month":
             head = row["month"], "yes" if row["is_provisional"] else "no"

@@ -131,6 +131,9 @@ class Report(Figures):
     account: str | None
     zone: str
     as_of: Time
+    is_past: bool = Field(
+        default=False, description="Whether the request chose `as_of`, so that later entries are left out"
+    )
     is_updating: bool = Field(
         description="Whether the report is still missing the latest changes of some customers"
     )
@@ -145,3 +148,5 @@ class Report(Figures):
 
 
 GET_REPORT = Endpoint("GET", "/report", Report)
+POLL_REPORT = Endpoint[Report | None]("GET", "/report", Report)
+"""The same route for a request that may have `as_of`. Ask again while the answer is None."""

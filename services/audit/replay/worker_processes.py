@@ -25,6 +25,7 @@ _SERVICE_MODULES = (
     *("services.audit.explanations.quick_explanation", "services.audit.evidence.replay_file"),
     *("services.audit.previews.credit_preview", "services.audit.what_if.terms_comparison"),
     *("services.audit.figures.monitoring_gaps", "services.audit.replay.worker_answer"),
+    "services.audit.reports.past_reports",
 )
 _NICE = 5
 """On a busy core a worker gets a third of the service's time, and not less, because a person waits for it."""

@@ -10,13 +10,10 @@ from msgspec import Raw, json
 
 from garant.client.status.report import MONTHS_MOST, MonthReport, Report, ReportFigures
 from garant.errors import InvalidRequest, NotFound
-from services.audit.reports.report_store import ReportStore, StoredAccount, month_number
+from services.audit.reports.report_store import StoredAccount, StoredReport, month_number
 from services.audit.reports.report_tally import Tally, dump_figures, figures_of, sum_tallies
 from services.sla.projections.measures.periods import month_name
 from shared.calendar import add_months
-
-_REFRESH_S = 0.02
-"""How long a request may spend on refreshing the accounts that have just changed."""
 
 
 class CustomerPage(NamedTuple):
@@ -30,7 +27,7 @@ class CustomerPage(NamedTuple):
 
 
 def encode_report(
-    store: ReportStore,
+    stored: StoredReport,
     now: int,
     first: date | None,
     last: date | None,
@@ -38,10 +35,8 @@ def encode_report(
     page: CustomerPage,
 ) -> bytes:
     """The `Report` from the month `first` to the month `last`, as of `now` (ms). Its JSON is written without
-    building a model for each customer. Raises InvalidRequest, NotFound for an account that has no figures in
-    any month, and Unavailable."""
-    store.refresh(now, _REFRESH_S)
-    stored = store.read()
+    building a model for each customer. Raises InvalidRequest, and NotFound for an account that has no figures
+    in any month."""
     period = _months_of_period(first, last, stored.present)
     accounts, totals = stored.accounts, stored.totals
     if account is not None:
@@ -58,6 +53,7 @@ def encode_report(
         account=account,
         zone=stored.zone,
         as_of=now,
+        is_past=stored.is_past,
         is_updating=stored.is_updating,
         total=ReportFigures(**figures_of(sum_tallies(tallies.values()))),
         months=[

@@ -58,6 +58,7 @@ class StoredReport(NamedTuple):
     present: date
     zone: str
     is_updating: bool
+    is_past: bool = False
 
 
 class ReportStore:

@@ -39,7 +39,7 @@ def accrued(served):
 
 def november_report(served, store):
     store.refresh(served.story.now, 60)
-    data = encode_report(store, served.story.now, date(2026, 11, 1), None, None, CustomerPage())
+    data = encode_report(store.read(), served.story.now, date(2026, 11, 1), None, None, CustomerPage())
     return Report.model_validate_json(data).total
 
 

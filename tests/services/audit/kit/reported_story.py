@@ -11,8 +11,11 @@ from garant import events
 from garant.client.status.report import Report
 from garant.terms import BUILT_IN, Cap, CreditTerms, LateCredit, Termination
 from services.audit.replay.replica import JournalReplica
+from services.audit.reports.api import report_routes
+from services.audit.reports.past_reports import PastReports
 from services.audit.reports.report import CustomerPage, encode_report
 from services.audit.reports.report_store import ReportStore
+from tests.services.audit.kit.example_journal import JournalInMemory
 from tests.services.sla.kit.other_terms import promise, subscribed, uptime
 from tests.services.sla.kit.story import Story, instant, state
 from tests.services.sla.kit.support_story import answered, opened
@@ -32,9 +35,14 @@ class Reported:
         self.store.refresh(self.story.now, 600)
         return self
 
+    def routes(self):
+        past = PastReports(JournalInMemory([self.story.entries]), self.replica)
+        return report_routes(self.follow().store, past, lambda: self.story.now)
+
     def report(self, first=None, last=None, account=None, **page):
         first, last = (month and date.fromisoformat(f"{month}-01") for month in (first, last))
-        data = encode_report(self.follow().store, self.story.now, first, last, account, CustomerPage(**page))
+        stored = self.follow().store.read()
+        data = encode_report(stored, self.story.now, first, last, account, CustomerPage(**page))
         return Report.model_validate_json(data)
 
 

@@ -16,7 +16,6 @@ from cli.commands.report import report as command
 from cli.local.ports import HOST, free_port
 from garant.choices import LANGUAGES
 from garant.client import BILLING
-from services.audit.reports.api import report_routes
 from services.billing.credits.api.goodwill import goodwill_routes
 from services.billing.customers.api import customer_routes
 from services.console.screens.reports.chart_layout import Column, lay_out_chart
@@ -47,15 +46,11 @@ def engine(tmp_path_factory):
         yield engine
 
 
-def routes_of(reported):
-    return report_routes(reported.follow().store, lambda: reported.story.now)
-
-
 @pytest.fixture
 def services(reported, engine):
     billing = Billing(engine, SetClock())
     goodwill = goodwill_routes(engine, billing.limits, billing.clock)
-    with serve_status(routes_of(reported), customer_routes(engine, billing.clock), goodwill):
+    with serve_status(reported.routes(), customer_routes(engine, billing.clock), goodwill):
         os.environ["GARANT_BILLING_URL"] = os.environ["GARANT_STATUS_URL"]
         BILLING.put("/customers/A-1", {"name": NAME, "postal_code": "3000", "town": "Bern", "country": "CH"})
         yield
@@ -117,7 +112,7 @@ def test_the_screen_says_why_it_has_nothing_to_show(services, console, query, sa
     ],
 )
 def test_a_new_installation_is_told_what_to_do(console, story, on_screen, printed):
-    with serve_status(routes_of(Reported(story()))):
+    with serve_status(Reported(story()).routes()):
         assert on_screen in console.get("/reports").text
         assert printed in run().stdout
 
@@ -133,7 +128,7 @@ def test_the_command_prints_months_or_customers_with_one_total(services):
 
 
 def test_without_billing_the_report_has_no_names(reported, console):
-    with serve_status(routes_of(reported)):
+    with serve_status(reported.routes()):
         result = run("--by", "customer", "--csv")
         assert console.get("/reports/csv?by=customer").content == result.stdout_bytes
     assert "names are missing" in result.stderr
@@ -173,7 +168,7 @@ def test_every_mark_lies_within_its_chart(lowest):
 
 
 def test_late_credits_resolutions_and_rights_to_terminate_come_last(console):
-    with serve_status(routes_of(Reported(strict_november()))):
+    with serve_status(Reported(strict_november()).routes()):
         head, *_, last = run("--csv").stdout.splitlines()
         table, page = " ".join(run().stdout.split()), " ".join(console.get("/reports").text.split())
     assert head.endswith("resolutions_late,resolutions_unanswered,resolutions_waiting,late_credits_CHF")
@@ -188,7 +183,7 @@ def test_goodwill_stands_apart_from_earned_credits_also_for_a_former_customer(re
         billing = Billing(engine, SetClock("2026-11-15T12:00:00.000Z"))
         billing.start()
         billing.start("S-gone", account="gone")
-        with serve_status(routes_of(reported), goodwill_routes(engine, billing.limits, billing.clock)):
+        with serve_status(reported.routes(), goodwill_routes(engine, billing.limits, billing.clock)):
             os.environ["GARANT_BILLING_URL"] = os.environ["GARANT_STATUS_URL"]
             gift = {"goodwill": "G-1", "amount": "20", "reason": "Sorry", "author": "anna"}
             BILLING.post("/goodwill", gift | {"subscriptions": ["S-1", "S-gone"]})

@@ -27,3 +27,19 @@ def test_a_manager_finds_a_customer_reads_its_report_and_downloads_it(browser, a
         assert (
             Path(download.value.path()).read_text("utf-8-sig").startswith("month,provisional,uptime_percent")
         )
+
+
+def test_a_manager_goes_back_to_before_the_first_entry_and_returns(browser, address):
+    with signed_in(browser, address, "Aude", viewport={"width": 360, "height": 740}) as page:
+        eventually(lambda: 'id="as-of"' in page.request.get("/reports").text())
+        page.goto("/reports")
+        page.get_by_label("As of").fill("2020-03-01T09:00")
+        page.get_by_role("button", name="Show that time").click()
+        page.get_by_text("You are looking at the past").wait_for()
+        assert page.get_by_text("No subscriptions in this period").is_visible()
+        assert find_accessibility_problems(page) == []
+        assert page.evaluate("document.documentElement.scrollWidth") <= 360
+
+        page.get_by_role("link", name="Show today’s report").click()
+        page.get_by_role("link", name="Year to date").wait_for()
+        assert page.get_by_label("As of").input_value() == ""
