@@ -10,7 +10,7 @@ import shutil
 import sys
 from collections import deque
 from collections.abc import Container, Iterable, Iterator, Sequence
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from functools import partial
 from io import FileIO
 from itertools import islice
@@ -30,6 +30,7 @@ from garant.client.status.late_facts import LateFact
 from garant.events import DecodedEntry, ProbeEvent
 from garant.events.codec import (
     Undecodable,
+    decode_entry,
     decode_entry_with_event,
     decode_probe_event,
     encode,
@@ -39,7 +40,7 @@ from garant.events.codec import (
 from services.sla.late_facts.facts import Facts
 from services.sla.late_facts.finder import find_late_facts
 from services.sla.projections.engine.history import History
-from services.sla.projections.engine.sla_projection import JournalCorrupted, SlaProjection
+from services.sla.projections.engine.sla_projection import JournalCorrupted, SlaProjection, journal_corrupted
 from services.sla.projections.states.target_state import TargetState
 from services.sla.projections.states.uptime_projection import apply_probe_event
 from shared.runtime.rare_collections import rare_collections
@@ -82,6 +83,7 @@ class InvalidLine(ValueError):
 @click.option(
     "--late-facts", "with_late", is_flag=True, help="List what was recorded late, even outside a terminal."
 )
+@click.option("--inputs", is_flag=True, help="Print the journal's entries and their positions instead.")
 @processes_option
 def replay(
     file: str | None,
@@ -91,6 +93,7 @@ def replay(
     processes: int | None,
     as_totals: bool = False,
     with_late: bool = False,
+    inputs: bool = False,
 ) -> None:
     """Replay a history and print the resulting events.
 
@@ -104,6 +107,8 @@ def replay(
         raise click.UsageError("Only --kafka has snapshots.")
     if as_totals and file is None:
         raise click.UsageError("--credits needs a FILE. `garant credit list` has this installation's.")
+    if inputs and (from_snapshot or as_totals or with_late):
+        raise click.UsageError("--inputs has no results: omit --from-snapshot, --credits and --late-facts.")
     with_late = (
         with_late or as_totals or sys.stderr.isatty()
     )  # programs compare the digests on standard error
@@ -113,12 +118,16 @@ def replay(
         out = open(out.fileno(), "wb", _BUFFER_BYTES, closefd=False)  # noqa: SIM115
     try:
         if file is None:
-            _replay_journal(archive, from_snapshot, processes, out, with_late)
-        elif file == "-":
-            _replay_file(_read_lines(sys.stdin.buffer), None, out, as_totals, with_late)
+            _replay_journal(archive, from_snapshot, processes, out, with_late, inputs)
         else:
-            with Path(file).open("rb", _BUFFER_BYTES) as lines:
-                _replay_file(_read_lines(lines), Path(file), out, as_totals, with_late)
+            path = None if file == "-" else Path(file)
+            with path.open("rb", _BUFFER_BYTES) if path else nullcontext(sys.stdin.buffer) as lines:
+                if inputs:
+                    entries = enumerate(journal_entries(_read_lines(lines)))
+                    out.writelines(_input_line(0, offset, entry) for offset, entry in entries)
+                else:
+                    _replay_file(_read_lines(lines), path, out, as_totals, with_late)
+        out.flush()  # a failed write must not look like a complete list
     except BrokenPipeError:
         raise SystemExit(1) from None
     except (InvalidLine, JournalCorrupted, OSError) as error:
@@ -135,6 +144,16 @@ def _read_lines(file: IO[bytes]) -> Iterator[bytes]:
         yield from read_lines(file)
     except TextUnreadable as error:
         raise InvalidLine(str(error)) from None
+
+
+def _input_line(partition: int, offset: int, data: bytes) -> bytes:
+    """Returns a journal entry as a line of JSON that begins with its position. Raises JournalCorrupted."""
+    try:
+        entry = decode_entry(data)
+    except Undecodable as error:
+        raise journal_corrupted(partition, offset, error) from None
+    fields = encode_entry(entry.recorded_at, entry.event, entry.source)[1:]
+    return b'{"partition":%d,"offset":%d,%b\n' % (partition, offset, fields)
 
 
 def _replay_file(
@@ -281,7 +300,7 @@ def _probe_event(event: Raw) -> ProbeEvent | None:
 
 
 def _replay_journal(
-    archive: str | None, from_snapshot: bool, processes: int | None, out: IO[bytes], with_late: bool
+    archive: str | None, resume: bool, processes: int | None, out: IO[bytes], with_late: bool, inputs: bool
 ) -> None:
     # A file is replayed without a Kafka client, other processes and logs.
     from cli.audit.open_journal import open_journal
@@ -292,7 +311,11 @@ def _replay_journal(
     logs.configure()
     journal = open_journal(archive)
     remaining, begin = journal.partition_sizes(), new_history
-    if from_snapshot and isinstance(journal, KafkaJournal):
+    if inputs:
+        records = (record for partition in sorted(remaining) for record in journal.read_partition(partition))
+        out.writelines(_input_line(one.partition, one.offset, one.value or b"") for one in records)
+        return
+    if resume and isinstance(journal, KafkaJournal):
         from cli.audit.snapshot_proof import restore_proved_history, saved_positions
 
         for partition, position in saved_positions(journal.settings, remaining).items():

@@ -14,7 +14,8 @@ from sqlalchemy import Engine
 from cli.audit.snapshot_proof import SnapshotContradicted
 from cli.main import app
 from garant.events import CreditGranted
-from garant.replay import replay_journal
+from garant.events.codec import encode_entry
+from garant.replay import read_journal_inputs, replay_journal
 from services.audit.explanations.explanation import explain_credit
 from services.audit.explanations.quick_explanation import explain_from_snapshot, explain_progressively
 from services.sla.checkpoints.credit_revisions import find_revisions, replay_credit
@@ -64,6 +65,12 @@ def test_a_program_with_its_own_shared_and_services_replays_kafka_and_an_archive
     replay = replay_journal()
     assert replay.lines == [data for _, data in EMITTED]
     assert replay_journal("archive") == replay
+    inputs = list(read_journal_inputs())
+    assert [
+        (one.partition, one.offset, encode_entry(one.recorded_at, one.raw_event, one.source))
+        for one in inputs
+    ] == [(0, record.offset, record.value) for record in RECORDS]
+    assert list(read_journal_inputs("archive")) == inputs
 
 
 def test_a_replay_from_a_snapshot_ends_with_the_same_digest(installation: KafkaSettings) -> None:

@@ -297,7 +297,8 @@ modules = [importlib.import_module(name) for name in names]
 print(len(modules) > 50, sys.modules.keys() & {"cli", "services", "shared", "fastapi", "pydantic"})
 """
     assert run(programs / "python", "-c", everything) == "True set()\n"
-    assert run(programs / "python", "-c", EXAMPLES[-1][0]) == "3.29\n"
+    for program, output in EXAMPLES[-2:]:
+        assert run(programs / "python", "-c", program) == output.lstrip()
     events = run(programs / "python", "-m", "garant", "replay", "history.jsonl")
     assert "CreditGranted" in events
     assert run(programs / "garant", "replay", "history.jsonl") == events
