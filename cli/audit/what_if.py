@@ -21,15 +21,16 @@ from cli.audit.replay import FileJournal, InvalidLine
 from cli.audit.replay_progress import ReplayProgress
 from cli.commands.terms import read_terms
 from cli.format1.locations import archive_option
-from cli.terminal.options import processes_option
+from cli.terminal.options import processes_option, read_option
 from cli.terminal.output import print_json
 from garant.errors import OperatorError
 from garant.events import TermsPublishedV3
 from garant.money import format_amount
 from services.audit.what_if.terms_comparison import compare_terms, overrule_terms
 from shared.locales.plurals import plural
-from shared.previews.comparison import OPTIONAL_FIGURES, Comparison, Figures, sum_optional_figures
+from shared.previews.comparison import OPTIONAL_FIGURES, Comparison, DateRange, Figures, sum_optional_figures
 from shared.terms.versions import TermsVersion
+from shared.user_input.dates import read_range_end
 from shared.user_input.sheets.spreadsheet_output import as_text_cell
 
 
@@ -38,6 +39,8 @@ from shared.user_input.sheets.spreadsheet_output import as_text_cell
 @click.argument("file", type=click.Path(path_type=Path, dir_okay=False, exists=True), required=False)
 @archive_option(help="Use the history in this archive.")
 @click.option("--plan", metavar="NAME", help="As if every subscription had this plan of the terms.")
+@click.option("--from", "first", metavar="DATE", help="The first day to compare, or a month such as 2027-01.")
+@click.option("--to", "last", metavar="DATE", help="The last day or month to compare.")
 @click.option("--json", "as_json", is_flag=True, help="Print JSON with every month and customer.")
 @click.option("--csv", "as_csv", is_flag=True, help="Print the same as CSV, for a spreadsheet.")
 @processes_option
@@ -49,6 +52,8 @@ def what_if(
     as_csv: bool,
     processes: int | None,
     plan: str | None = None,
+    first: str | None = None,
+    last: str | None = None,
 ) -> None:
     """Show what other terms would have changed.
 
@@ -61,26 +66,41 @@ def what_if(
         raise click.UsageError("Give either a FILE or --archive.")
     if file is not None and not file.is_file():
         raise click.UsageError(f"{file} is read several times, which a pipe does not allow: use a file.")
+    days = _read_range(first, last)
     published = read_terms(terms, version="new", effective_on=date.min, major=False)
     overruling = overrule_terms(published, plan)
     journal = FileJournal(file) if file is not None else open_journal(archive)
     try:
         with ReplayProgress() as progress:
-            comparisons = compare_terms(journal, overruling, progress, processes)
+            comparisons, cut = compare_terms(journal, overruling, days, progress, processes)
     except InvalidLine as error:
         raise OperatorError(f"{file}: {error}") from None
     has_more = isinstance(published, TermsPublishedV3) or any(sum_optional_figures(comparisons))
-    rows = [_row(each) | (_optional_cells(each) if has_more else {}) for each in comparisons]
+    ends = {name: str(day) for name, day in (("from", days.first), ("to", days.last)) if day}
+    rows = [_row(each) | (_optional_cells(each) if has_more else {}) | ends for each in comparisons]
     if as_json:
         print_json(rows)
     elif as_csv:
-        writer = csv.DictWriter(sys.stdout, _COLUMNS + (_OPTIONAL_COLUMNS if has_more else ()))
+        writer = csv.DictWriter(sys.stdout, (*_COLUMNS, *(_OPTIONAL_COLUMNS if has_more else ()), *ends))
         writer.writeheader()
         writer.writerows({**row, "account": as_text_cell(str(row["account"]))} for row in rows)
     else:
-        _print_comparison(comparisons, overruling, plan)
+        _print_comparison(comparisons, overruling, plan, " ".join(map(" ".join, ends.items())))
+    if cut:
+        click.echo(_CUT.format(periods=", ".join(cut)), err=as_json or as_csv)
 
 
+def _read_range(first: str | None, last: str | None) -> DateRange:
+    start = None if first is None else read_option("--from", read_range_end, first)
+    if last is None:
+        return DateRange(start)
+    return read_option("--to", lambda text: DateRange(start, read_range_end(text, is_last=True)), last)
+
+
+_CUT = (
+    "\nThe range has only a part of {periods}. A period's credit and right to terminate count in full"
+    "\nif its last day is in the range, and otherwise not at all."
+)
 _COLUMNS = (
     *("month", "account", "currency", "credits", "credits_with_terms", "difference"),
     *("missed_deadlines", "missed_deadlines_with_terms"),
@@ -110,13 +130,18 @@ def _format(name: str, value: int) -> str | int:
     return format_amount(value) if name == "late_credits" else value
 
 
-def _print_comparison(comparisons: list[Comparison], terms: TermsVersion, plan: str | None) -> None:
-    """Prints what would have changed, for each currency: in total, by month and by customer."""
+def _print_comparison(
+    comparisons: list[Comparison], terms: TermsVersion, plan: str | None, days: str
+) -> None:
+    """Prints the changes for each currency: in total, by month and by customer. `days` names the range."""
     since = "from the beginning" if terms.effective_on == date.min else f"from {terms.effective_on} on"
     everybody = "" if plan is None else f", and every subscription on the plan {plan}"
     click.echo(f"The same history with terms {terms.version} in force {since}{everybody}:")
+    if days:
+        click.echo(f"Only the days {days if days.startswith('from') else f'up {days}'} are compared.")
     if not comparisons:
-        click.echo("\nThere are neither credits nor missed deadlines, and there would have been none.")
+        where = "In this range, there" if days else "There"
+        click.echo(f"\n{where} are neither credits nor missed deadlines, and there would have been none.")
         return
     for _, group in groupby(sorted(comparisons, key=_by_currency), _by_currency):
         of_currency = list(group)

@@ -1,8 +1,28 @@
 """The result of comparing the real terms with other terms."""
 
 from collections.abc import Iterator, Sequence
+from datetime import date
 
 from msgspec import Struct
+
+
+class DateRange(Struct, frozen=True, rename={"first": "from", "last": "to"}):
+    """The days that are compared, both included, in the time zone of the terms. None leaves an end open.
+    Raises ValueError if the range is reversed."""
+
+    first: date | None = None
+    last: date | None = None
+
+    def __post_init__(self) -> None:
+        if self.first and self.last and self.last < self.first:
+            raise ValueError(f"The range ends on {self.last}, before it begins on {self.first}.")
+
+    def __contains__(self, day: date) -> bool:
+        return (self.first or day) <= day <= (self.last or day)
+
+    def cuts(self, first: date, last: date) -> bool:
+        """Whether the range has some of the days from `first` to `last`, but not all."""
+        return first < (self.first or first) <= last or first <= (self.last or last) < last
 
 
 class Figures(Struct):
@@ -37,6 +57,9 @@ class ComparisonProgress(Struct, frozen=True):
     percent: int = 0
     problem: str = ""
     found: list[Comparison] = []
+    range: DateRange = DateRange()
+    cut_periods: list[str] = []
+    """The periods, like "2026-Q4", that have a credit or a right to terminate and that the range cuts."""
 
 
 def sum_optional_figures(comparisons: Sequence[Comparison]) -> Iterator[tuple[str, int, int]]:

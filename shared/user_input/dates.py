@@ -11,7 +11,7 @@ from typing import Literal
 
 from garant.choices import LANGUAGES
 from garant.time import FIRST_YEAR, LAST_YEAR, SECOND, Instant
-from shared.calendar import local_date, zone
+from shared.calendar import local_date, next_month, zone
 from shared.user_input.errors import AmbiguousValue, UnreadableValue
 from shared.user_input.words import fold_text, plain_text
 
@@ -101,6 +101,13 @@ def read_month(text: str) -> date:
     if not FIRST_YEAR <= int(found["year"]) <= LAST_YEAR:
         raise UnreadableValue("month", text, f"is outside {FIRST_YEAR} to {LAST_YEAR}; correct the year")
     return date(int(found["year"]), number, 1)
+
+
+def read_range_end(text: str, *, is_last: bool = False) -> date:
+    """Reads a date, or a month as its first day or, with `is_last`, its last. Raises UnreadableValue."""
+    with suppress(UnreadableValue):
+        return next_month(read_month(text)) - timedelta(days=1) if is_last else read_month(text)
+    return read_date(text)
 
 
 def read_sheet_month(text: str, zone_name: str, order: DateOrder | None) -> date:

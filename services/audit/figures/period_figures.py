@@ -48,9 +48,14 @@ def month_of_credit(credit: Credit, zone: str, ends_on: date | None = None) -> s
 
 def month_of_period(period: str, zone: str, ends_on: date | None = None) -> date:
     """The first day of the month that a credit counts in (see `month_of_credit`). `period` is from its id."""
+    return month_of(day_of_period(period, zone, ends_on))
+
+
+def day_of_period(period: str, zone: str, ends_on: date | None = None) -> date:
+    """The day on which an outage began or a response was due, or a period's last day of service."""
     if (dates := period_dates(period)) is None:
-        return month_of(local_date(parse_instant(period), zone))
-    return max(month_of(min(dates[1], ends_on or date.max) - timedelta(days=1)), dates[0])
+        return local_date(parse_instant(period), zone)
+    return max(min(dates[1], ends_on or date.max) - timedelta(days=1), dates[0])
 
 
 def rights_to_terminate(history: History) -> set[tuple[str, str, str]]:

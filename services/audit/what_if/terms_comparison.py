@@ -22,14 +22,14 @@ from garant.events import (
     TermsPublished,
 )
 from garant.terms import Terms
-from services.audit.figures.period_figures import month_of_credit, rights_to_terminate
+from services.audit.figures.period_figures import day_of_period, rights_to_terminate
 from services.audit.figures.responses import promised_due_at, resolution_of
 from services.audit.replay.partition_replay import replay_batches, useful_processes
 from services.audit.replay.worker_processes import run_tasks
 from services.sla.projections.engine.history import History
 from shared.calendar import local_date
-from shared.previews.comparison import Comparison, Figures
-from shared.terms.credit_periods import is_credit_promised
+from shared.previews.comparison import Comparison, DateRange, Figures
+from shared.terms.credit_periods import is_credit_promised, period_dates
 from shared.terms.versions import TermsRejected, TermsVersion, TermsVersions, publish_terms
 
 if TYPE_CHECKING:  # a file is replayed without a Kafka client
@@ -99,45 +99,50 @@ def _for_everybody(terms: Terms, plan: str) -> Terms:
 
 
 def compare_terms(
-    journal: Journal, terms: TermsVersion, progress: Progress, processes: int | None = None
-) -> list[Comparison]:
-    """Replays every partition of the journal as it was and with `terms`, and returns the figures by month,
-    account and currency."""
+    journal: Journal, terms: TermsVersion, days: DateRange, progress: Progress, processes: int | None = None
+) -> tuple[list[Comparison], list[str]]:
+    """Replays every partition of the journal as it was and with `terms`. Returns the figures of `days` by
+    month, account and currency, and the periods like "2026-Q4" that have figures and that `days` cuts.
+
+    Everything counts in full on one day, which decides its month and whether it is in the range: a credit or
+    a right to terminate on its `day_of_period`, and a missed deadline when the ticket was received. The whole
+    journal is replayed for any range, because a later entry may correct those days.
+    """
     sizes = journal.partition_sizes()
     entries = 2 * sum(sizes.values())
     progress.expect(entries)
     tasks = [
-        partial(sum_up_partition, journal, partition, overruling)
+        partial(sum_up_partition, journal, partition, overruling, days)
         for partition in sorted(sizes)
         for overruling in (None, terms)
     ]
-    figures = FiguresByKey(), FiguresByKey()
+    figures, cut = (FiguresByKey(), FiguresByKey()), set[str]()
     for number, result in run_tasks(tasks, processes or useful_processes(len(tasks), entries)):
         if isinstance(result, int):
             progress.advance(result)
         elif result is not None:
-            figures[number % 2].update(result)  # no account is in two partitions
+            figures[number % 2].update(result[0])  # no account is in two partitions
+            cut |= result[1]
     before, after = figures
     return [
         Comparison(*key, before.get(key, Figures()), after.get(key, Figures()))
         for key in sorted(before.keys() | after.keys())
-    ]
+    ], sorted(cut)
 
 
 def sum_up_partition(
-    journal: Journal, partition: int, overruling: TermsVersion | None
-) -> Iterator[int | FiguresByKey]:
+    journal: Journal, partition: int, overruling: TermsVersion | None, days: DateRange
+) -> Iterator[int | tuple[FiguresByKey, set[str]]]:
     """Replays a partition, with the `overruling` terms if given. Yields entry counts as progress, and finally
-    the figures. Raises TermsUnusable if those terms have a different time zone."""
+    the figures and the cut periods. Raises TermsUnusable if those terms have a different time zone."""
     history = History(partition=partition)
     if overruling is not None:
         history.terms = OverruledTerms(overruling=overruling)
-    figures: FiguresByKey = defaultdict(Figures)
     credits: dict[str, CreditGranted] = {}
-    missed: dict[str, Key] = {}
+    missed: set[str] = set()
     for entries, emitted in replay_batches(journal, history):
         for event, _ in emitted:
-            _count(history, event, credits, missed)
+            _count(event, credits, missed)
         yield entries
     zone = history.terms.zone  # read after the replay: the first terms may follow the first subscription
     if overruling is not None and history.subscriptions and overruling.terms.zone != zone:
@@ -145,38 +150,40 @@ def sum_up_partition(
             f"The time zone is {zone} and cannot be changed to {overruling.terms.zone}. Set zone to {zone}; "
             "support.zone can give the opening hours another one."
         )
+    figures: FiguresByKey = defaultdict(Figures)
+    cut: set[str] = set()
+
+    def row(subscription: str, when: str | int) -> Figures:
+        """Returns the figures in which a credit's period, or a ticket's time of receipt (ms), counts."""
+        its = history.subscriptions[subscription]
+        day = local_date(when, zone) if isinstance(when, int) else day_of_period(when, zone, its.ends_on)
+        if isinstance(when, str) and (dates := period_dates(when)) and days.cuts(dates[0], day):
+            cut.add(when)
+        return figures[f"{day:%Y-%m}", its.account, its.currency] if day in days else Figures()
+
     for credit in credits.values():
-        its = history.subscriptions[credit.subscription]
-        if is_credit_promised(history.terms, credit.period, its.starts_on):
-            of_month = figures[month_of_credit(credit, zone, its.ends_on), credit.account, credit.currency]
+        starts_on = history.subscriptions[credit.subscription].starts_on
+        if credit.total and is_credit_promised(history.terms, credit.period, starts_on):
+            of_month = row(credit.subscription, credit.period)
             of_month.credits += credit.total
             of_month.late_credits += credit.total if credit.cause == "response" else 0
-    for ticket, key in missed.items():
-        figures[key].missed += promised_due_at(history.tickets[ticket], history.terms) is not None
-    for one in history.tickets.values():
-        if (resolution := resolution_of(one)) and resolution.outcome in ("late", "missed"):
-            currency = history.subscriptions[one.subscription].currency
-            figures[_month(history, one.received_at), one.account, currency].missed_resolutions += 1
-    for account, subscription, month in rights_to_terminate(history):
-        figures[month, account, history.subscriptions[subscription].currency].termination_rights += 1
-    yield {key: each for key, each in figures.items() if each != Figures()}
+    for name, ticket in history.tickets.items():
+        if name in missed and promised_due_at(ticket, history.terms) is not None:
+            row(ticket.subscription, ticket.received_at).missed += 1
+        if (resolution := resolution_of(ticket)) and resolution.outcome in ("late", "missed"):
+            row(ticket.subscription, ticket.received_at).missed_resolutions += 1
+    for _, subscription, month in rights_to_terminate(history):
+        row(subscription, month).termination_rights += 1
+    yield {key: each for key, each in figures.items() if each != Figures()}, cut
 
 
-def _count(
-    history: History, event: EmittedEvent, credits: dict[str, CreditGranted], missed: dict[str, Key]
-) -> None:
-    """Collects a replayed event for the totals. `credits` keeps each credit's last revision. `missed` maps
-    each ticket with a missed first response to its month of receipt, account and currency."""
+def _count(event: EmittedEvent, credits: dict[str, CreditGranted], missed: set[str]) -> None:
+    """Collects a replayed event for the totals. `credits` keeps each credit's last revision, and `missed` the
+    tickets with a missed first response."""
     match event:
         case CreditGranted():
             credits[event.credit] = event
         case ResponseMissed() | ResponseLate():
-            currency = history.subscriptions[event.subscription].currency
-            received_at = history.tickets[event.ticket].received_at
-            missed[event.ticket] = _month(history, received_at), event.account, currency
+            missed.add(event.ticket)
         case ResponseMet() | DeadlineLifted(deadline="response"):  # either can take back a miss
-            missed.pop(event.ticket, None)
-
-
-def _month(history: History, instant: int) -> str:
-    return f"{local_date(instant, history.terms.zone):%Y-%m}"
+            missed.discard(event.ticket)

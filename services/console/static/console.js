@@ -458,6 +458,8 @@ if (document.body.dataset.person !== undefined) {
     const form = event.target.closest("form[data-keep]");
     if (form && event.target.matches("[data-sentences], [name=status]")) offerSentences(form, event.target);
     if (form) saveDraft(form);
+    /* A result that was calculated from the form's earlier values no longer holds. */
+    for (const result of form?.querySelectorAll("[data-until-edited]") ?? []) result.hidden = true;
   });
   document.addEventListener("focusin", ({ target }) => { if (isOffered(target)) target.select(); });
   document.body.addEventListener("htmx:beforeRequest", (event) => {

@@ -19,4 +19,6 @@ class ObservedHistory(RequestBody):
 class ComparedTerms(RequestBody):
     draft: dict[str, Any] = Field(description="The body that POST /terms would get")
     plan: str | None = Field(default=None, description="Compare as if every subscription had this plan")
+    first: str | None = Field(default=None, alias="from", description="The first day or month to compare")
+    last: str | None = Field(default=None, alias="to", description="The last day or month, like 2026-10")
     waited_s: float = Field(default=0, ge=0, description="Seconds since you first asked for this comparison")

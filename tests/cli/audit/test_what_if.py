@@ -20,11 +20,21 @@ from garant.events import FirstResponseSent, TicketOpened
 from garant.events.codec import encode
 from garant.terms import BUILT_IN, Allowances
 from services.audit.what_if.terms_comparison import compare_terms
-from shared.previews.comparison import Figures
+from shared.previews.comparison import DateRange, Figures
 from shared.terms.versions import TermsVersion
 from tests.services.audit.kit.example_journal import JournalInMemory
 from tests.services.audit.kit.what_if import EXACT, OUTAGE, amounts, month_with_outage, rows, what_if
-from tests.services.sla.kit.story import Story, close_month, instant, november, published, started, terms_with
+from tests.services.sla.kit.story import (
+    Story,
+    cancelled,
+    close_month,
+    corrected,
+    instant,
+    november,
+    published,
+    started,
+    terms_with,
+)
 
 
 def test_credits_are_compared_to_the_rappen(tmp_path: Path) -> None:
@@ -87,6 +97,70 @@ def test_a_deadline_is_missed_under_one_of_the_terms_only(tmp_path: Path) -> Non
     support = replace(BUILT_IN.support, first_response=allowances)
     (row,) = rows(what_if(tmp_path, story, replace(BUILT_IN, support=support), "--json"))
     assert (row["month"], row["missed_deadlines"], row["missed_deadlines_with_terms"]) == ("2026-11", 1, 0)
+    for first, count in (("2026-11-02", 1), ("2026-11-03", 0)):
+        assert len(rows(what_if(tmp_path, story, BUILT_IN, "--json", "--from", first))) == count
+
+
+@pytest.mark.parametrize(
+    ("days", "expected"),
+    [
+        ("--from 2026-11-10 --to 2026-11-10", [("2026-11", "6.58", "4.11")]),
+        ("--from 2026-11-11", [("2026-11", "6.58", "4.11")]),
+        ("--from 2026-11 --to 2026-11", [("2026-11", "13.16", "8.22")]),
+        ("--to 2026-11-09", []),  # in UTC, the first outage began on that day
+        ("--from 2026-11-21", []),
+    ],
+)
+def test_an_outage_is_in_the_range_that_has_its_first_local_day(
+    tmp_path: Path, days: str, expected: list[tuple[str, str, str]]
+) -> None:
+    story = november(OUTAGE, ("2026-11-20 00:00", "2026-11-21 06:00"))
+    close_month(story)
+    assert amounts(what_if(tmp_path, story, EXACT, "--json", *days.split())) == expected
+
+
+def test_a_range_keeps_the_corrections_that_were_entered_after_it(tmp_path: Path) -> None:
+    story = november()
+    story.at("2026-12-10 09:00").record(corrected(*OUTAGE, "down"))
+    result = what_if(tmp_path, story, EXACT, "--csv", "--to", "2026-11")
+    (row,) = csv.DictReader(result.stdout.splitlines())
+    assert (row["credits"], row["credits_with_terms"], row["to"]) == ("6.58", "4.11", "2026-11-30")
+
+
+@pytest.mark.parametrize(
+    ("ends_on", "days", "is_counted", "is_cut"),
+    [
+        (None, "--from 2026-11 --to 2026-11", True, False),
+        (None, "--from 2026-11-30", True, True),
+        (None, "--to 2026-11-29", False, True),
+        (None, "--from 2026-12", False, False),
+        (None, "--to 2026-10", False, False),
+        ("2026-11-21", "--to 2026-11-20", True, False),
+    ],
+)
+def test_an_uptime_credit_counts_on_its_last_day_and_a_cut_period_is_named(
+    tmp_path: Path, ends_on: str | None, days: str, is_counted: bool, is_cut: bool
+) -> None:
+    story = november(("2026-11-10 00:00", "2026-11-10 10:00"))
+    if ends_on:
+        story.record(cancelled(ends_on))
+    close_month(story)
+    result = what_if(tmp_path, story, EXACT, "--json", *days.split())
+    assert (bool(rows(result)), "only a part of 2026-11." in result.stderr) == (is_counted, is_cut)
+
+
+def test_an_empty_range_is_named_and_not_taken_for_an_empty_history(tmp_path: Path) -> None:
+    text = what_if(tmp_path, month_with_outage(), EXACT, "--from", "2027-01", "--to", "Feb 2027").stdout
+    assert "Only the days from 2027-01-01 to 2027-02-28 are compared." in text
+    assert "In this range, there are neither credits" in text
+
+
+@pytest.mark.parametrize(
+    ("last", "problem"), [("2026-10", "ends on 2026-10-31, before it begins"), ("2026-13", "is not a date")]
+)
+def test_a_reversed_or_unreadable_range_is_refused(tmp_path: Path, last: str, problem: str) -> None:
+    result = what_if(tmp_path, month_with_outage(), EXACT, "--from", "2026-11", "--to", last)
+    assert (result.exit_code, problem in result.stderr) == (2, True)
 
 
 def test_a_spreadsheet_gets_the_same_rows(tmp_path: Path) -> None:
@@ -114,7 +188,7 @@ def test_partitions_and_both_replays_share_the_cores() -> None:
         stories.append(story)
     journal = JournalInMemory([story.entries for story in stories])
     terms = TermsVersion("exact", date.min, EXACT, -1)
-    found = compare_terms(journal, terms, ReplayProgress(), processes=3)
+    found, _ = compare_terms(journal, terms, DateRange(), ReplayProgress(), processes=3)
     assert [(each.account, each.before, each.after) for each in found] == [
         (account, Figures(658), Figures(411)) for account in ("A-1", "A-2")
     ]

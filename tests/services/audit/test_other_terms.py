@@ -16,7 +16,7 @@ from garant.events.codec import encode
 from garant.time import HOUR, MINUTE
 from services.audit.previews.credit_preview import preview_partition
 from services.audit.what_if.terms_comparison import sum_up_partition
-from shared.previews.comparison import Figures
+from shared.previews.comparison import DateRange, Figures
 from shared.previews.fetch_preview import mark_held
 from tests.services.audit.kit.example_journal import JournalInMemory
 from tests.services.audit.kit.explanations import OUTAGE, QUARTER, explain
@@ -193,7 +193,7 @@ def test_what_if_puts_everybody_on_a_plan(tmp_path):
 @pytest.mark.parametrize("applied", [True, False])
 def test_previews_and_comparisons_pay_by_the_built_in_terms_only_if_they_applied(applied):
     story = moved_in(applied)
-    *_, figures = sum_up_partition(JournalInMemory([story.entries]), 0, None)
+    *_, (figures, _) = sum_up_partition(JournalInMemory([story.entries]), 0, None, DateRange())
     assert list(figures.values()) == ([Figures(4110, 1)] if applied else [])
     longer = corrected("2026-11-20 00:00", "2026-11-20 20:00", "down")
     preview = preview_partition(story.projection, [longer], instant(story.now))

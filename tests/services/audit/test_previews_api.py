@@ -25,12 +25,13 @@ from services.status.settings import DATABASE
 from shared.imports.outages.run_import import preview_import
 from shared.imports.outages.spans import ObservedSpan
 from shared.kafka.blocking_reader import partition_offsets
-from shared.previews.comparison import Comparison, ComparisonProgress, Figures
+from shared.previews.comparison import Comparison, ComparisonProgress, DateRange, Figures
 from shared.previews.credit_preview import CreditPreview
 from shared.previews.fetch_preview import fetch_preview
 from shared.settings import KafkaSettings
 from shared.terms.drafts.preview import request_body
 from shared.topics import SUBSCRIPTION_EVENTS, UPTIME_CHANGES
+from shared.web.api import new_api
 from shared.web.limits import MAX_BODY_BYTES
 from tests.cli.kit.commands import TOKEN, serve_api
 from tests.kit.databases import migrated_database
@@ -112,6 +113,17 @@ def test_draft_terms_are_compared_with_the_recorded_history(topics, tmp_path):
     finally:
         sla.kill()
     assert (row.month, row.before.credits, row.after.credits) == ("2025-11", 0, 329)
+    cut = compare(instance, plan="gold", **{"from": "2025-11", "to": "2025-11-29"})
+    days = DateRange(date(2025, 11, 1), date(2025, 11, 29))
+    assert (cut.found, cut.range, cut.cut_periods) == ([], days, ["2025-11"])
+    for wrong in ({"from": "2025-12", "to": "2025-11"}, {"to": "soon"}):
+        body = {"draft": msgspec.json.decode(encode(DRAFT)), **wrong}
+        with (
+            serve_api(add_previews(new_api("status"), topics), "status"),
+            pytest.raises(RequestRefused) as refused,
+        ):
+            STATUS.call(COMPARE_TERMS, body=body)
+        assert (refused.value.status, wrong["to"] in str(refused.value)) == (422, True)
     assert "no plan tin" in compare(instance, plan="tin").problem
 
 
@@ -123,7 +135,7 @@ def test_polls_that_alternate_between_instances_end_with_a_new_result_or_its_pro
         time.sleep(0.5)
         if not outcome:
             raise OperatorError("The journal is gone.")
-        return outcome
+        return outcome, []
 
     monkeypatch.setattr(what_if_api, "compare_terms", compare_slowly)
     monkeypatch.setattr(what_if_api, "KafkaJournal", lambda _: None)

@@ -1,10 +1,11 @@
-"""The pages that draft new terms, show what they would have cost last year, and publish them."""
+"""The pages that draft new terms, show what they would have cost in the past, and publish them."""
 
 from __future__ import annotations
 
 import secrets
 from contextlib import suppress
-from datetime import date, timedelta
+from datetime import date
+from functools import partial
 from itertools import count
 from typing import Any
 
@@ -57,6 +58,7 @@ from services.console.screens.terms.wording import describe_differences, describ
 from services.console.staff.request import RequestContext, StaffRequest
 from shared.calendar import add_months, list_zones, local_date, month_of
 from shared.previews.comparison import Comparison, ComparisonProgress, sum_optional_figures
+from shared.terms.credit_periods import read_period
 from shared.terms.drafts.draft_json import DraftInvalid, read_draft
 from shared.terms.drafts.preview import Preview, check_terms, preview_terms, request_body
 from shared.terms.drafts.shapes import SHAPES, shape_terms
@@ -64,6 +66,7 @@ from shared.terms.fields.descriptions import WORD_KEYS
 from shared.terms.fields.lookup import all_fields
 from shared.terms.versions import no_terms
 from shared.terms.wording.describe import list_added_sentences
+from shared.user_input.dates import read_range_end
 from shared.user_input.errors import UnreadableValue
 from shared.user_input.terms_values import read_day
 
@@ -73,7 +76,7 @@ _NOT_TYPED = ("form", "sent", "key", "then", "shown", "page_plan")
 
 
 class Sum(Struct):
-    """Compares a month's or a year's real credits and missed deadlines with those under the draft terms (the
+    """Compares a month's or a range's real credits and missed deadlines with those under the draft terms (the
     `_with_terms` fields). Credits are in hundredths of `currency`."""
 
     currency: str
@@ -83,7 +86,7 @@ class Sum(Struct):
     missed: int = 0
     missed_with_terms: int = 0
     optional: list[tuple[str, int, int]] = []
-    """For a year: extra totals such as `late_credits`, each as (name, real total, total under the draft)."""
+    """For a range: extra totals such as `late_credits`, each as (name, real total, total under the draft)."""
 
 
 @SCREEN.get("/new")
@@ -98,7 +101,7 @@ def begin(request: StaffRequest, like: str = "", shape: str = "", account: str =
 @SCREEN.post("/new", *PUBLISHERS)
 def submit(request: StaffRequest) -> Response:
     """Handles each button of the terms form: adds public holidays or a row, switches to another plan,
-    compares the draft with last year, shows it for review, or publishes the reviewed draft."""
+    compares the draft with the past, shows it for review, or publishes the reviewed draft."""
     form, then = request.form, request.form.values.get("then", "")
     if then == "edit" or then in _ROW_BUTTONS or then in SHAPES:
         return _render(request, shape=then)
@@ -132,6 +135,7 @@ def _check_draft(request: RequestContext, then: str) -> Response | None:
     body: dict[str, Any] = {"only_affected": form.values.get("major") == "affected"}
     if effective_on and form.values.get("own_account"):
         body["plan_changes"] = read_plan_changes(request, effective_on, versions[0])
+    days = _read_range(request) if then.startswith("compare") else {}
     if form.errors:
         return None
     version = _name_version(every, str(effective_on))
@@ -144,7 +148,7 @@ def _check_draft(request: RequestContext, then: str) -> Response | None:
         draft = msgspec.json.encode(request_body(terms)).decode()
         if then in ("compare", "compare_plan"):
             plan = name_open_plan(form.values, typed) if then == "compare_plan" else None
-            return _render(request, comparison=_compare(request, draft, plan))
+            return _render(request, comparison=_compare(request, draft, plan, days))
         check_terms(terms, request.status)
     except DraftInvalid as error:
         show_mistakes(form, typed, error.mistakes, request.locale)
@@ -170,9 +174,24 @@ def show_customer_page(request: StaffRequest) -> Response:
 
 @SCREEN.post("/comparison", *PUBLISHERS, is_routine=True)
 def show_comparison(request: StaffRequest, asked_at: int = 0) -> Response:
-    """Shows the progress or the result of comparing a draft with last year."""
-    draft, plan = request.form.values.get("draft", ""), request.form.values.get("plan") or None
-    return request.render("comparison.html", 200, **_compare(request, draft, plan, asked_at))
+    """Shows the progress or the result of comparing a draft with the past."""
+    values = request.form.values
+    draft, plan = values.get("draft", ""), values.get("plan") or None
+    days = {end: values[end] for end in ("from", "to") if values.get(end)}
+    return request.render("comparison.html", 200, **_compare(request, draft, plan, days, asked_at))
+
+
+def _read_range(request: RequestContext) -> dict[str, str]:
+    """Reads the days to compare, as the fields `from` and `to` of the request to the status service."""
+    first = request.form.read("compare_from", read_range_end, required=False)
+    last = request.form.read("compare_to", partial(read_range_end, is_last=True), required=False)
+    if first and last and last < first:
+        request.form.refuse("compare_to", "before_first_day")
+    return {end: str(day) for end, day in (("from", first), ("to", last)) if day}
+
+
+def _year_ago(request: RequestContext) -> str:
+    return str(add_months(month_of(request.today), -12))
 
 
 def _publish(request: RequestContext, terms: TermsPublished) -> Response:
@@ -238,6 +257,7 @@ def _render(
         base_values=describe_followable(base.get("support"), request.locale),
         regions=suggest_regions(request.locale.language, request.profile.country or "CH"),
         added=added,
+        year_ago=_year_ago(request),
         **list_word_inputs(fields, request.profile),
         **(comparison or _list_results("", None)),
     )
@@ -251,7 +271,7 @@ def _render_review(request: RequestContext, draft: str, preview: Preview, *, is_
     request.customers.read_names(one.account for one in named)
     warnings = drop_upgrade_warning(request, preview.warnings)
     # Terms that begin in the past change credits at once.
-    changes_credits = preview.is_retroactive and not is_empty
+    changes_credits, days = preview.is_retroactive and not is_empty, {"from": _year_ago(request)}
     return request.render(
         "review.html",
         page=fetch_customer_page(request, terms, request.form.values.get("own_plan", "")),
@@ -272,7 +292,7 @@ def _render_review(request: RequestContext, draft: str, preview: Preview, *, is_
         typed={name: value for name, value in request.form.values.items() if name not in _NOT_TYPED},
         fingerprint=fingerprint(terms, preview),
         is_outdated="shown" in request.form.values,
-        **(_compare(request, draft, None) if changes_credits else _list_results(draft, None)),
+        **(_compare(request, draft, None, days) if changes_credits else _list_results(draft, None)),
     )
 
 
@@ -289,15 +309,18 @@ def _name_version(versions: list[TermsResponse], day: str) -> str:
     return next(name for name in candidates if name not in names)
 
 
-def _compare(request: RequestContext, draft: str, plan: str | None, asked_at: int = 0) -> dict[str, Any]:
+def _compare(
+    request: RequestContext, draft: str, plan: str | None, days: dict[str, str], asked_at: int = 0
+) -> dict[str, Any]:
     """Returns the template values of a comparison. `asked_at` (ms) is when it was first asked."""
     asked_at = min(asked_at or request.now, request.now)
     body = {"draft": request_body(_decode(draft)), "plan": plan, "waited_s": (request.now - asked_at) / 1000}
     try:
-        task = msgspec.convert(request.status.call(COMPARE_TERMS, body=body), ComparisonProgress)
+        task = msgspec.convert(request.status.call(COMPARE_TERMS, body=body | days), ComparisonProgress)
     except OperatorError as error:
         task = ComparisonProgress(is_done=True, problem=str(error))
-    return _list_results(draft, task, plan) | {"asked_at": asked_at}
+    cut = [request.locale.calendar_period(*one) for one in map(read_period, task.cut_periods) if one]
+    return _list_results(draft, task, plan) | {"asked_at": asked_at, "cut_periods": cut}
 
 
 def _decode(draft: str) -> TermsPublished:
@@ -315,35 +338,30 @@ def _list_results(draft: str, task: ComparisonProgress | None, plan: str | None 
         "compared_plan": plan,
         "task": task,
         "months": months,
-        "years": _sum_years(months, task.found if task else []),
+        "totals": _sum_by_currency(months, task.found if task else []),
         "amount": format_amount,
     }
 
 
 def _sum_by_month(comparisons: list[Comparison]) -> list[Sum]:
-    """Sums the last twelve months by month and currency, newest first. Only months with a credit or a missed
-    deadline appear."""
-    since = f"{date.today() - timedelta(days=365):%Y-%m}"  # noqa: DTZ011 - a day more or less does not matter
+    """Sums by month and currency, newest first. Only months with a credit or a missed deadline appear."""
     sums: dict[tuple[str, str], Sum] = {}
     for one in comparisons:
-        if one.month < since:
-            continue
         month = date.fromisoformat(f"{one.month}-01")
         of_month = sums.setdefault((one.month, one.currency), Sum(one.currency, month))
         _add(of_month, one.before.credits, one.after.credits, one.before.missed, one.after.missed)
     return [sums[key] for key in sorted(sums, reverse=True)]
 
 
-def _sum_years(months: list[Sum], comparisons: list[Comparison]) -> list[Sum]:
+def _sum_by_currency(months: list[Sum], comparisons: list[Comparison]) -> list[Sum]:
     """Adds up the monthly sums, giving one total for each currency."""
     sums: dict[str, Sum] = {}
     for one in months:
-        year = sums.setdefault(one.currency, Sum(one.currency))
-        _add(year, one.credits, one.credits_with_terms, one.missed, one.missed_with_terms)
-    shown = {f"{one.month:%Y-%m}" for one in months}
-    for currency, year in sums.items():
-        own = [each for each in comparisons if each.currency == currency and each.month in shown]
-        year.optional = list(sum_optional_figures(own))
+        total = sums.setdefault(one.currency, Sum(one.currency))
+        _add(total, one.credits, one.credits_with_terms, one.missed, one.missed_with_terms)
+    for currency, total in sums.items():
+        own = [each for each in comparisons if each.currency == currency]
+        total.optional = list(sum_optional_figures(own))
     return list(sums.values())
 
 

@@ -20,6 +20,7 @@ from shared.user_input.words import fold_text
 
 _OF_ALL_PARTS = ("form", "sent", "key", "effective_on", "major", "zone", "built_in_applied", *WORD_KEYS)
 _OF_OWN_TERMS = ("own_account", "own_plan")
+_OF_COMPARISON = ("compare_from", "compare_to")
 
 
 def wants_other_part(form: Form) -> bool:
@@ -58,7 +59,7 @@ def go_to_other_part(form: Form) -> None:
 
 def show_part(form: Form, terms: dict[str, Any], plan: str | None) -> None:
     """Loads `plan` into the form, or the base terms if it is None. Shared input, such as clauses, is kept."""
-    keys = _OF_ALL_PARTS + _OF_OWN_TERMS
+    keys = _OF_ALL_PARTS + _OF_OWN_TERMS + _OF_COMPARISON
     kept = {name: text for name, text in form.values.items() if name.partition(".")[0] in keys}
     terms = {"plans": {}} | terms | dict.fromkeys(WORD_KEYS)
     form.values = {**write_fields(terms, plan, read_followed(form.values, terms)), **kept, "then": "moved"}

@@ -179,6 +179,16 @@ def test_terms_are_compared_and_published(olga: Page, installation: dict[str, st
     expect(result.first).to_be_visible()
     expect(olga.get_by_role("textbox", name="Saturday")).to_have_value("8:00 - 12:00")
     assert find_accessibility_problems(olga) == []
+    olga.get_by_label("Uptime commitment").fill("99.90")
+    expect(result.first).to_be_hidden()
+    olga.locator("[name=compare_to]").fill("2020-01-31")
+    olga.get_by_role("button", name="Calculate").click()
+    expect(olga.get_by_text("This is before the first day.")).to_be_visible()
+    olga.locator("[name=compare_from]").fill("2020-01-01")
+    olga.get_by_label("Uptime commitment").fill("99.9")
+    olga.get_by_role("button", name="Calculate").click()
+    expect(olga.get_by_text("No credits or late responses in this range")).to_be_visible()
+    expect(olga.get_by_text("From 1 January 2020 to 31 January 2020:")).to_be_visible()
 
     olga.get_by_text("Plans", exact=True).click()
     olga.get_by_label("Name of a new plan").fill("gold")
