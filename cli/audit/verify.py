@@ -101,9 +101,10 @@ def verify(
         sys.stdout.buffer.flush()
     else:
         _print_differences(differences)
-    _print_scope(findings, len(findings.differences) - len(differences), all_stated, as_json)
+    _print_scope(findings, len(findings.differences) - len(differences), as_json)
     if not as_json:
         click.echo(f"{_verdict(differences, findings)} {progress.events:,} journal entries were replayed.")
+    _print_entered(findings, all_stated, as_json)
     if differences:
         raise SystemExit(1)
 
@@ -134,18 +135,24 @@ def _print_differences(differences: list[Difference]) -> None:
             click.echo()
 
 
-def _print_scope(findings: Findings, known: int, all_stated: bool, as_json: bool) -> None:
+def _print_scope(findings: Findings, known: int, as_json: bool) -> None:
     """Prints what was compared and what was not. The counts go to standard error, like a replay's summary,
     because programs read standard output."""
-    stated = findings.stated if all_stated else findings.stated[-_LATEST_STATED:]
-    if earlier := len(findings.stated) - len(stated):
-        stated = [f"{earlier:,} earlier ones: --all-stated lists them", *stated]
     ignored = [f"{counted(known, 'known difference')} ignored"] if known else []
-    _print_list("Stated by a person or a program, not computed from probe results:", stated, err=as_json)
-    print_late_facts(findings.late, None if all_stated else _LATEST_STATED, err=as_json)
     _print_list("Written by an earlier release on a Python newer than 3.11:", findings.notes, err=as_json)
     _print_list("Compared:", [*findings.compared, *ignored], err=True)
     _print_list("Not compared:", findings.left_out, err=as_json)
+
+
+def _print_entered(findings: Findings, all_stated: bool, as_json: bool) -> None:
+    """Prints the stated states and the late facts, which a replay cannot judge."""
+    if findings.stated or any(facts for facts, _ in findings.late):
+        click.echo(err=as_json)
+    stated = findings.stated if all_stated else findings.stated[-_LATEST_STATED:]
+    if earlier := len(findings.stated) - len(stated):
+        stated = [f"{earlier:,} earlier ones: --all-stated lists them", *stated]
+    _print_list("Stated by a person or a program, not computed from probe results:", stated, err=as_json)
+    print_late_facts(findings.late, None if all_stated else _LATEST_STATED, err=as_json)
 
 
 def _print_list(title: str, lines: list[str], err: bool) -> None:

@@ -302,7 +302,8 @@ def test_states_are_compared_with_committed_results_and_the_archive_has_the_dele
     stated = publish(UPTIME_CHANGES, encode(TargetStateChanged("erp", BEGAN, "up", BEGAN, ())), 1)
     archive = archived()
     assert state_differences() == state_differences("--processes", "2", *archive) == expected
-    assert f"  {stated}: erp is up from 2026-10-01T00:00:00.000Z, by an unnamed" in verify().stdout
+    below_verdict = verify().stdout.partition("journal entries were replayed.\n\n")[2]
+    assert f"  {stated}: erp is up from 2026-10-01T00:00:00.000Z, by an unnamed" in below_verdict
 
     async def save_snapshot():
         async with service_broker(topics, "test") as broker:
