@@ -43,6 +43,10 @@ from garant.client.billing.paid_before import LIST_UNPAID_BEFORE, MARK_PAID_BEFO
 from garant.client.billing.transfers import LIST_TRANSFERS, RETRY_TRANSFERS
 from garant.errors import OperatorError
 from garant.money import format_amount, parse_amount
+from garant.time import parse_instant
+from shared.calendar import local_date
+from shared.terms.credit_periods import credit_day, period_dates
+from shared.terms.zone import ask_working_zone
 
 _REVIEWS = {
     "claim": "approve the claim with `garant credit release`, or refuse it with `garant credit decline`.",
@@ -76,14 +80,20 @@ app.add_command(settle_items)
 @click.option("--status", type=click.Choice(_STATUSES), help="Only credits with this status.")
 @json_option
 def list_credits(subscription: str | None, as_json: bool, status: str | None = None) -> None:
-    """List credits and how much of each is open."""
+    """List credits and how much of each is open.
+
+    A credit that was withdrawn before anybody acted on it is only in `garant credit ledger`.
+    """
     if subscription is None:
         rows: list[CreditResponse] = [*BILLING.read_all(LIST_CREDITS, status=status)]
     else:
         every = BILLING.read_all(LIST_SUBSCRIPTION_CREDITS, subscription)
         rows = [row for row in every if status in (None, row.status)]
+    zone = ask_working_zone() if rows and not as_json else "UTC"
     columns: dict[str, Callable[[CreditResponse], object]] = {
         "credit": lambda one: one.credit,
+        "for": lambda one: one.period if period_dates(one.period) else credit_day(one.period, zone),
+        "booked": lambda one: local_date(parse_instant(one.booked_at), zone),
         "granted": lambda one: one.granted,
         "used": lambda one: one.used,
         "settled": lambda one: one.settled,
@@ -92,12 +102,11 @@ def list_credits(subscription: str | None, as_json: bool, status: str | None = N
         columns["unclaimed"] = lambda one: one.claimable
     if any(row.written_off != "0.00" for row in rows):
         columns["written_off"] = lambda one: one.written_off
-    why = {
-        "note"
-        if "unclaimed" in columns or any(row.decline_reason for row in rows)
-        else "held": _why_not_deducted
-    }
-    print_table(rows, as_json, **columns, open=lambda one: one.open, currency=lambda one: one.currency, **why)
+    columns |= {"open": attrgetter("open"), "currency": attrgetter("currency")}
+    columns["invoices"] = lambda one: ", ".join(one.invoices)
+    has_notes = "unclaimed" in columns or any(row.decline_reason for row in rows)
+    columns["note" if has_notes else "held"] = _why_not_deducted
+    print_table(rows, as_json, **columns)
 
 
 @app.command("ledger")

@@ -66,6 +66,11 @@ class CreditResponse(Answer):
     declined: MoneyText = Field(default="0.00", description="The part of `written_off` that staff declined")
     decline_reason: str | None = Field(default=None, description="Why the credit is declined, if it is")
     awaits_approval: bool = Field(default=False, description="Whether staff have yet to approve the claim")
+    invoices: list[str] = Field(
+        default=[],
+        description="The numbers of the invoices, credit notes and other systems' documents on which the "
+        "credit stands as deducted. A voided invoice is left out",
+    )
 
 
 class LedgerEntryResponse(Answer):

@@ -7,9 +7,10 @@ entries. This module reads no clock and no database.
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable, Sequence
 from datetime import date
-from typing import Literal, NamedTuple
+from typing import Literal, NamedTuple, get_args
 
 from msgspec import Struct
 from msgspec.structs import force_setattr, replace
@@ -18,6 +19,7 @@ from garant.choices import CreditStatus
 from garant.money import Amount
 from garant.time import Instant
 from services.billing.credits.purposes import Purpose, infer_purpose
+from shared.requests.support.customer_emails import DocumentKind
 
 EntryKind = Literal["credit", "deduction", "reversal", "settlement", "write-off"]
 """What a ledger entry records:
@@ -52,6 +54,7 @@ PRICE = "price"
 """The `cause` of ledger entries that settle a price change, not an SLA credit (see price_settlement.py)."""
 UNDONE = "undone/"
 """An entry that undoes a manual settlement has a key made of this prefix and that settlement's key."""
+_DOCUMENT_KINDS = get_args(DocumentKind)
 
 
 class LedgerEntry(Struct, frozen=True):
@@ -192,6 +195,24 @@ class CreditBalance(Struct, frozen=True):
     declined_revision: int = 0
     """The revision that the credit had reached when the declined amount last changed. If a restored ledger
     has the decline but still lacks this revision, the credit is `incomplete`."""
+    uses: tuple[LedgerEntry, ...] = ()
+    """The credit's deductions and settlements, and their reversals."""
+
+    @property
+    def documents(self) -> dict[tuple[DocumentKind, str], int]:
+        """The amount that each document has deducted, by the document's kind and number. The amount is
+        negative if the document took a deduction back. A voided invoice cancels out, and is left out."""
+        sums = Counter[tuple[DocumentKind, str]]()
+        for entry in self.uses:
+            for kind in _DOCUMENT_KINDS:
+                if number := getattr(entry, kind):
+                    sums[kind, number] -= entry.amount
+        return {document: amount for document, amount in sums.items() if amount}
+
+    @property
+    def invoices(self) -> list[str]:
+        """The numbers of the `documents` on which the credit stands as deducted."""
+        return [*dict.fromkeys(number for (_, number), amount in self.documents.items() if amount > 0)]
 
     @property
     def payable(self) -> Amount:
@@ -292,9 +313,12 @@ def compute_balances(entries: Iterable[LedgerEntry]) -> list[CreditBalance]:
         elif entry.kind == "write-off":
             balances[key] = replace(before, written_off=Amount(before.written_off - entry.amount))
         elif entry.kind == "settlement":
-            balances[key] = replace(before, settled=Amount(before.settled - entry.amount))
+            settled = Amount(before.settled - entry.amount)
+            balances[key] = replace(before, settled=settled, uses=(*before.uses, entry))
         else:
-            balances[key] = replace(before, used=Amount(before.used - entry.amount))
+            balances[key] = replace(
+                before, used=Amount(before.used - entry.amount), uses=(*before.uses, entry)
+            )
     return list(balances.values())
 
 

@@ -7,11 +7,13 @@ from datetime import date
 from typing import Any
 
 from msgspec import json
-from sqlalchemy import ColumnElement, Connection, Row, Select, Subquery, and_, func, or_, select
+from sqlalchemy import ColumnElement, Connection, Row, Select, Subquery, and_, case, func, or_, select, true
 
 from garant.choices import CreditStatus
 from garant.errors import NotFound
+from garant.events.billing import GOODWILL
 from services.billing.credits.balances import CreditBalance, LedgerEntry, compute_balances
+from services.billing.credits.batch_lines import IS_OPEN
 from services.billing.credits.ledger import read_entries
 from services.billing.credits.sums import (
     HELD_CREDITS,
@@ -21,7 +23,17 @@ from services.billing.credits.sums import (
     sum_open,
 )
 from services.billing.customers.store import has_name
-from services.billing.tables import credit_restrictions, ledger_entries, releases, write_offs
+from services.billing.tables import (
+    batch_lines,
+    claims,
+    credit_links,
+    credit_restrictions,
+    credit_transfers,
+    ledger_entries,
+    releases,
+    write_offs,
+)
+from shared.database.long_lists import select_in
 from shared.terms.credit_periods import split_credit_id
 
 _entry, _earlier = ledger_entries.c, ledger_entries.alias().c
@@ -35,6 +47,36 @@ _FIRST_ENTRIES = select(_entry.sequence, _entry.subscription).where(
 )
 """The query for the first ledger entry of each credit. Credits are listed in the order of these entries, so
 the database can stop a search as soon as a page is full."""
+
+_own, _transfer = ledger_entries.alias().c, credit_transfers.c
+_was_only_withdrawn = select(
+    and_(
+        func.count(_own.revision) == func.count(),  # nothing was deducted, settled or written off
+        func.max(_own.revision) == func.count(),  # no revision is missing
+        func.max(_own.revision).filter(_own.total == 0) == func.count(),
+        func.sum(_own.amount) == 0,
+    )
+).where(_own.subscription == _entry.subscription, _own.credit == _entry.credit)
+_actions = (
+    select(claims).filter_by(subscription=_entry.subscription, credit=_entry.credit),
+    select(releases).filter_by(subscription=_entry.subscription, credit=_entry.credit),
+    select(credit_links).filter_by(credit=_entry.credit),
+    select(batch_lines).filter_by(credit=_entry.credit).where(IS_OPEN),
+    select(credit_transfers)
+    .filter_by(subscription=_entry.subscription, credit=_entry.credit)
+    .where(_transfer.written.is_not(None) | _transfer.unanswered.is_not(None)),
+)
+_was_acted_on = or_(_entry.cause == GOODWILL, *(one.exists() for one in _actions))
+_IS_LISTED = case((_was_only_withdrawn.scalar_subquery(), _was_acted_on), else_=true())
+"""The SQL criterion that lists show a credit. They leave it out if it fell to zero before anybody acted on
+it, as when a ticket is entered afterwards and its punctual response follows. Goodwill is an action by staff,
+so it is always listed."""
+
+
+def find_unlisted_credits(connection: Connection, subscriptions: Collection[str]) -> set[str]:
+    """Returns the ids of the subscriptions' credits that were withdrawn before anybody acted on them."""
+    unlisted = select(_entry.credit).where(_entry.revision == 1, ~_IS_LISTED)
+    return {row.credit for row in select_in(connection, unlisted, _entry.subscription, subscriptions)}
 
 
 def find_credits(
@@ -50,9 +92,10 @@ def find_credits(
 
     `search` matches a part of the account id, the customer's name or the credit's id. `before` selects
     credits with a lower `number`, for paging. The local date `today` decides which unclaimed credits have
-    expired.
+    expired. A credit that was withdrawn before anybody acted on it is found only by its whole id.
     """
-    c, query = ledger_entries.c, _FIRST_ENTRIES
+    c = ledger_entries.c
+    query = _FIRST_ENTRIES.where(or_(c.credit == search, _IS_LISTED) if search else _IS_LISTED)
     if account is not None:
         query = query.where(c.account == account)
     if search:

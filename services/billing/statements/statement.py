@@ -28,6 +28,7 @@ from services.billing.credits.holds.evidence import read_credit_reviews
 from services.billing.credits.holds.unpromised import find_hidden_credits
 from services.billing.credits.ledger import read_entries
 from services.billing.credits.quoted_figures import read_quoted_credits
+from services.billing.credits.search import find_unlisted_credits
 from services.billing.customers.parties import InvoicingRules
 from services.billing.customers.store import read_customer
 from services.billing.statements.credits import add_calculations, list_credits
@@ -111,7 +112,7 @@ def _add_ledger(
         _check_same_revisions(known, figures, month)
         ids = {one.id for one in known.subscriptions} | {one.subscription for one in figures.subscriptions}
         entries = [one for one in read_entries(connection, *ids) if one.account == account]
-        hidden = find_hidden_credits(connection, account)
+        hidden = find_hidden_credits(connection, account) | find_unlisted_credits(connection, ids)
         credits = list_credits([one for one in entries if one.credit not in hidden], month, today, zone)
         add_calculations(credits, read_quoted_credits(connection, [one.credit for one in credits], zone))
         if figures.signed_list:
@@ -185,7 +186,7 @@ def _check_same_totals(
     exempt.update(connection.scalars(select(conflicting_credits.c.credit).filter_by(account=signed.account)))
     totals = {one.credit: one.total for one in credits}
     for one in signed.credits:
-        if one.credit not in exempt and totals.get(one.credit) != one.total:
+        if one.credit not in exempt and totals.get(one.credit, 0) != one.total:
             raise Unavailable(
                 f"Billing and the status service do not agree on credit {one.credit} yet, so the statement "
                 "would contradict its signed list. Try again in a minute; if this lasts, run `garant verify`."

@@ -99,6 +99,8 @@ def test_a_credit_beyond_a_limit_waits_until_it_is_released(engine: Engine) -> N
     assert "S-1/uptime/2025-11  20000.00  CHF       account-day" in garant("credit held")
     assert "beyond a limit" in garant("credit list S-1")
     assert "beyond a limit" in garant("credit list")
+    head, row = (line.split() for line in garant("credit list S-1").splitlines())
+    assert (head[1:3], row[1], "invoices" in head) == (["for", "booked"], "2025-11", True)
     assert "held, not deducted: 20000.00" in garant("invoice next S-1")
     held, unknown = garant("credit unsettled").splitlines()[1:]
     assert "over-limit" in held

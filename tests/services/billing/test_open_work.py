@@ -12,7 +12,7 @@ from services.billing.backlog import read_backlog
 from services.billing.credits.balances import compute_balances
 from services.billing.credits.holds.release import list_held_credits
 from services.billing.credits.ledger import read_entries
-from services.billing.credits.search import find_credits
+from services.billing.credits.search import find_credits, find_unlisted_credits
 from services.billing.gauges import read_ledger_figures
 from services.billing.invoices.final_invoices import find_final_invoice
 from services.billing.invoices.import_holds import read_holds
@@ -64,12 +64,15 @@ def plain_pending(connection, through):
 
 def compare_with_plain_reading(connection, through):
     balances = sorted(compute_balances(read_entries(connection, *IDS)), key=lambda one: -one.number)
+    unlisted = find_unlisted_credits(connection, IDS)
+    assert not any(one.granted or one.uses or one.incomplete for one in balances if one.credit in unlisted)
+    listed = [one for one in balances if one.credit not in unlisted]
     for status in (None, "held", "open", "deducted", "written-off"):
-        expected = [one for one in balances if status in (None, one.status)]
+        expected = [one for one in listed if status in (None, one.status)]
         assert find_credits(connection, status) == expected
         for first in expected[:1]:
             assert find_credits(connection, status, before=first.number, limit=2) == expected[1:3]
-    assert find_credits(connection, account="A-2") == [one for one in balances if one.account == "A-2"]
+    assert find_credits(connection, account="A-2") == [one for one in listed if one.account == "A-2"]
 
     held = list_held_credits(connection)
     assert {one.credit: one.amount for one in held} == {one.credit: one.open for one in balances if one.held}

@@ -17,6 +17,7 @@ from services.billing.credits.balances import LedgerEntry, compute_balances
 from services.billing.credits.describe import credit_fields
 from services.billing.credits.holds.release import release_credit
 from services.billing.credits.ledger import read_entries
+from services.billing.credits.search import find_unlisted_credits
 from services.billing.invoices.settlements import settle_credit, undo_settlement
 from services.billing.subscriptions.quota_warnings import list_warnings
 from services.billing.subscriptions.store import check_subscription
@@ -37,17 +38,20 @@ def ledger_routes(
     client of the external billing system that issues the invoices, if there is such a system."""
     routes = APIRouter(tags=["credits"])
 
-    def balances_of(subscription: str) -> list[dict[str, Any]]:
+    def balances_of(subscription: str, only_listed: bool = False) -> list[dict[str, Any]]:
         with read_transaction(engine) as connection:
             check_subscription(connection, subscription)
             balances = compute_balances(read_entries(connection, subscription))
-        return [credit_fields(one, local_date(clock(), zone)) for one in balances]
+            unlisted = find_unlisted_credits(connection, [subscription]) if only_listed else set()
+        today = local_date(clock(), zone)
+        return [credit_fields(one, today) for one in balances if one.credit not in unlisted]
 
     @routes.get("/subscriptions/{subscription}/credits", response_model=list[CreditResponse])
     def credits(subscription: AnyId) -> list[dict[str, Any]]:
         """Lists a subscription's credits, each with the amounts that were granted, deducted by invoices and
-        settled by hand, and the amount that is still open."""
-        return balances_of(subscription)
+        settled by hand, and the amount that is still open. A credit that was withdrawn before anybody acted
+        on it is left out."""
+        return balances_of(subscription, only_listed=True)
 
     @routes.get(
         "/subscriptions/{subscription}/ledger",

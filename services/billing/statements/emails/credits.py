@@ -7,10 +7,9 @@ service leaves out anything that it has already sent to the customer.
 from __future__ import annotations
 
 import asyncio
-from collections import Counter
 from collections.abc import Sequence
 from datetime import date
-from typing import Any, get_args
+from typing import Any
 
 from msgspec.structs import replace
 from sqlalchemy import Connection, Engine, Row, delete, select, update
@@ -18,12 +17,12 @@ from sqlalchemy import Connection, Engine, Row, delete, select, update
 from garant.choices import LANGUAGES
 from garant.client.support.notifications import QUEUE_CREDIT_EMAIL
 from garant.time import Instant, parse_instant
-from services.billing.credits.balances import CreditBalance, LedgerEntry, compute_balances
+from services.billing.credits.balances import CreditBalance, compute_balances
 from services.billing.credits.email_queue import GATHER_MS
 from services.billing.credits.ledger import read_entries
 from services.billing.credits.offsets import sum_offsets
 from services.billing.credits.quiet_period import find_quiet_periods
-from services.billing.credits.search import credit_subscription, read_last_revisions
+from services.billing.credits.search import credit_subscription, find_unlisted_credits, read_last_revisions
 from services.billing.credits.write_offs.owed import read_owed
 from services.billing.customers.email_switches import find_switched_on
 from services.billing.statements.credits import is_under_review
@@ -42,7 +41,6 @@ from shared.requests.support.customer_emails import (
     AnnouncedCredit,
     CreditEmail,
     CreditOutcome,
-    DocumentKind,
     Tax,
 )
 from shared.terms.credit_periods import credit_day, period_dates
@@ -145,7 +143,7 @@ def _write_email(engine: Engine, rows: Sequence[Row[Any]], zone: str, now: int, 
         decided = {
             one.credit: one.booked_at for one in entries if one.decline_reason is not None and one.author
         }
-        offsets = sum_offsets(entries)
+        offsets, unlisted = sum_offsets(entries), find_unlisted_credits(connection, subscriptions)
         queued, credits = {(one.credit, one.due_at - GATHER_MS) for one in rows}, []
         for one in (recent.get(each.credit, each) for each in compute_balances(entries)):
             subscription, decided_at = subscriptions[one.subscription], decided.get(one.credit)
@@ -156,23 +154,14 @@ def _write_email(engine: Engine, rows: Sequence[Row[Any]], zone: str, now: int, 
                 is_news = knows and one.review != "unpromised" and (one.claimed or one.review != "imported")
             if (is_news or is_decided) and one.account == subscription.started.account:
                 credit = _announce(one, subscription, before[one.credit], records[one.credit], zone)
-                credit.only_if_told, credit.decided_at = not is_news, decided_at if is_decided else None
+                credit.only_if_told = not is_news or one.credit in unlisted
+                credit.decided_at = decided_at if is_decided else None
                 credit.offset = max(min(offsets[one.credit], one.payable), 0)
-                credit.documents = _list_documents(entries, one.credit)
+                credit.documents = list(one.documents)
                 credits.append(credit)
         own = list_subscription_ids(connection, account=rows[0].account) if credits else []
         products = read_products(connection, own)
     return CreditEmail(account=rows[0].account, credits=credits, tax=tax, products=products)
-
-
-def _list_documents(entries: Sequence[LedgerEntry], credit: str) -> list[tuple[DocumentKind, str]]:
-    """The documents that settle the credit. A voided invoice is left out, as its deduction was reversed."""
-    used = Counter[tuple[DocumentKind, str]]()
-    for entry in entries:
-        for kind in get_args(DocumentKind):
-            if entry.credit == credit and (number := getattr(entry, kind)):
-                used[kind, number] -= entry.amount
-    return [document for document, amount in used.items() if amount]
 
 
 def _is_on_statement(connection: Connection, balance: CreditBalance, zone: str) -> bool:

@@ -203,6 +203,14 @@ async def test_a_credit_that_is_taken_back_in_its_quiet_period_is_never_told(pos
     assert "CHF 3.00" in words((await post.send(1, rules))["C-1"])
 
 
+async def test_the_withdrawal_of_a_credit_that_was_never_told_or_used_is_no_news(post, billing):
+    post.close_november()
+    billing.book(credit("5.00", period="2026-12"))
+    post.switch(credits=True)
+    billing.book(credit("-5.00", total="0.00", revision=2, period="2026-12"))
+    assert not await post.send()
+
+
 async def test_a_statement_waits_for_the_quiet_period(post, billing):
     rules = replace(DEFAULT_RULES, quiet_minutes=15)
     post.switch(statements=True)

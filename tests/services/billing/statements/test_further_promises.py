@@ -48,6 +48,19 @@ def test_it_says_what_each_promise_came_to(billing, tmp_path_factory):
         assert part in text
 
 
+def test_it_has_no_credit_for_a_punctual_ticket_that_was_entered_afterwards(billing, tmp_path_factory):
+    store_terms(billing.engine, capped_terms(), "t")
+    with statement_services(billing, tmp_path_factory.mktemp("support")) as services:
+        services.story.record(publish(capped_terms()))
+        services.subscribe(started())
+        close_november(services)
+        services.story.record(opened("2026-11-27 15:00"))
+        services.story.at("2026-12-01 07:01").record(answered("2026-11-27 15:30"))
+        services.pass_time("2026-12-01 08:00")
+        assert billing.open_amounts() == {"S-1/response/T-1": "0.00"}
+        assert "No credits for this month" in read(services.http)
+
+
 def test_it_has_the_uptime_that_chose_the_tier(billing, tmp_path_factory):
     store_terms(billing.engine, TIERED, "t")
     with statement_services(billing, tmp_path_factory.mktemp("support")) as services:
