@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
-from datetime import date
 from fractions import Fraction
 from itertools import groupby
 
@@ -13,7 +12,9 @@ from rich.padding import Padding
 from rich.table import Table
 from rich.text import Text
 
+from cli.audit.billing_record import BillingAnswer, describe_claim, describe_record
 from cli.audit.late_facts import HEADING, describe_late_facts
+from cli.terminal.output import one_line
 from garant.client.status.explanations import (
     ConfirmedChange,
     Explanation,
@@ -30,6 +31,7 @@ from shared.locales.durations import format_duration
 from shared.locations.monitors import MONITOR_CHECK, REPORTED_BY
 from shared.terms.credit_periods import period_length
 from shared.terms.rules import excluded_is_up
+from shared.terms.wording.locale import terms_locale
 
 _MAX_PERIODS = 40
 """The most periods of target states that are shown. --json has them all."""
@@ -37,10 +39,10 @@ _IMPORTED_MOST = 20
 
 
 def print_explanation(
-    console: Console, found: Explanation, evidence: Sequence[ConfirmedChange], claim_until: date | None = None
+    console: Console, found: Explanation, evidence: Sequence[ConfirmedChange], booked: BillingAnswer = ""
 ) -> None:
-    """Prints an explanation, with the probe results behind it. `claim_until` is billing's last day for a
-    claim, if it is known."""
+    """Prints an explanation, with the probe results behind it. `booked` is what billing says of the credit,
+    and is empty if billing was not asked."""
     credit = found.credit
     money = f"{credit.currency} {format_amount(credit.total)}"
     console.print(Text(f"Credit {credit.credit}: {money}", style="bold"))
@@ -63,7 +65,9 @@ def print_explanation(
     _fee(console, "The fee", found.fee, credit.currency, credit.calculation.get("mean_of_months"))
     _fee(console, "The fee that the cap is a share of", found.cap.fee if found.cap else (), credit.currency)
     _sum(console, found, money)
-    _lines(console, _describe_claim(found, claim_until))
+    if payment := [*describe_claim(credit, found.claim_from, booked), *describe_record(booked)]:
+        _heading(console, "Payment")
+        _lines(console, map(one_line, payment))
     _revisions(console, found)
     _changed_since(console, found)
     _proof(console, found)
@@ -78,6 +82,12 @@ def _ticket(console: Console, found: Explanation, ticket: TicketLateness) -> Non
     _heading(console, f"The first response to ticket {ticket.ticket}")
     instants = {"received": ticket.received_at, "due": ticket.due_at, **ticket.endings}
     rows = [(name, format_local_time(at, found.zone)) for name, at in instants.items()]
+    promise = [("severity", one_line(ticket.severity_name))]
+    if ticket.promised_time:
+        is_later = ticket.runs_from != ticket.received_at
+        since = f", from {format_local_time(ticket.runs_from, found.zone)}" if is_later else ""
+        promise.append(("promised time", terms_locale("en").allowance(ticket.promised_time) + since))
+    rows[1:1] = promise
     if ticket.late_until:
         clock = "" if ticket.around_the_clock else " of support hours"
         until = format_local_time(parse_instant(ticket.late_until), found.zone)
@@ -306,20 +316,6 @@ def _sum(console: Console, found: Explanation, money: str) -> None:
     if found.cap:
         _lines(console, (f"  {one.credit}: {format_amount(one.total)}" for one in found.cap.used_by))
     _lines(console, [f"So the credit is {money}."])
-
-
-def _describe_claim(found: Explanation, booked: date | None) -> Iterator[str]:
-    if (claim := found.credit.calculation.get("claim")) is None:
-        return
-    stated = claim["until"]
-    if stated and booked and str(booked) > stated:
-        yield f"It has to be claimed by {booked}. Billing has extended the time, which ran until {stated}."
-        return
-    yield f"It has to be claimed{' by ' + stated if stated else ''}."
-    if found.claim_from:
-        yield f"That time runs from {found.claim_from}, when the last outage that counts ended."
-    if stated and not booked:
-        yield "After a correction or a change of an exclusion, billing may have a later deadline."
 
 
 def _revisions(console: Console, found: Explanation) -> None:

@@ -6,6 +6,7 @@ from typing import Annotated, Any, Literal
 from msgspec import Struct
 from msgspec.structs import replace
 
+from garant.choices import Severity
 from garant.client.answer import Answer, Deferred, Field
 from garant.client.endpoint import Endpoint
 from garant.client.reading import ReadWith, read
@@ -81,6 +82,15 @@ class TicketLateness(Struct, frozen=True):
     """The end of the delay that earns the credit. None if the ticket no longer earns a credit."""
     repeated: list[str]
     """The missed tickets that together earn the credit, if the terms pay only after repeated misses."""
+    severity: Severity
+    """The severity that set the deadline, which need not be the ticket's last one."""
+    severity_name: str
+    """The name of `severity` on the SLA page, in English if the terms have it in English."""
+    promised_time: str | None
+    """The time allowed, as the terms write it, such as "4h". None if it does not lead to `due_at`, as for a
+    deadline that was set under rules which have since been corrected."""
+    runs_from: Instant
+    """When that time began: at the receipt, or when the severity was raised or the ticket became covered."""
 
 
 class RequestSum(Struct, frozen=True):

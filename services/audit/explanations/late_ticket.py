@@ -2,13 +2,19 @@
 
 from __future__ import annotations
 
+from typing import cast
+
 from garant.client.status.explanations import TicketLateness
 from garant.events import Credit
+from garant.terms import SupportTerms
 from garant.time import Instant
+from services.audit.figures.responses import counted_severity
 from services.sla.projections.engine.history import History
+from services.sla.projections.measures.support_hours import support_hours
 from services.sla.projections.measures.timeline import NEVER
-from services.sla.projections.promises.deadlines import TicketEnding
+from services.sla.projections.promises.deadlines import ResponseTerms, TicketEnding
 from shared.terms.versions import TermsVersion
+from shared.terms.wording.locale import terms_locale
 
 
 def find_lateness(history: History, credit: Credit) -> tuple[TicketLateness, TermsVersion]:
@@ -21,6 +27,14 @@ def find_lateness(history: History, credit: Credit) -> tuple[TicketLateness, Ter
     ending = ticket.ending or TicketEnding()
     instants = {"answered": ending.answered_at, "closed": ending.closed_at, "withdrawn": ending.withdrawn_at}
     endings = {how: Instant(at) for how, at in instants.items() if at < NEVER}
+    version = history.terms.numbered(late.terms).for_plan(late.plan)
+    support, since, severity = (
+        cast(SupportTerms, version.terms.support),
+        ticket.basis.since,
+        counted_severity(ticket),
+    )
+    hours = support_hours(support.zone or ticket.zone, support)
+    terms = ResponseTerms(version.version, support, hours, ticket.deployment)
     lateness = TicketLateness(
         name,
         Instant(ticket.received_at),
@@ -31,5 +45,9 @@ def find_lateness(history: History, credit: Credit) -> tuple[TicketLateness, Ter
         credit.calculation.get("late_by_ms", 0),
         credit.calculation.get("late_until"),
         credit.calculation.get("after", {}).get("tickets", []),
+        severity,
+        terms_locale("en").with_severities(version.terms.severities, "en").severity_names[severity],
+        terms.promised_time(since, severity) if terms.due(since, severity)[0] == late.due_at else None,
+        Instant(since),
     )
-    return lateness, history.terms.numbered(late.terms).for_plan(late.plan)
+    return lateness, version

@@ -12,7 +12,7 @@ from garant.client import RequestRefused
 from garant.client.billing.portal import GET_OWN_ACCOUNT, GET_OWN_CREDIT, OwnAccount, OwnCredit, OwnInvoice
 from garant.client.endpoint import Endpoint
 from services.portal.customer_request import CustomerContext
-from shared.pages.credits.explanation import word_settlements
+from shared.figures.settlements import word_settlements
 
 PAGE_LENGTH = 50
 After = Annotated[int, Query(ge=0, lt=2**63)]
@@ -47,5 +47,5 @@ def read_settlements(request: CustomerContext, credits: list[OwnCredit]) -> dict
     with suppress(RequestRefused, HTTPException):
         for credit in (one.credit for one in credits if one.status == "deducted" and one.granted != "0.00"):
             record = request.billing.call(GET_OWN_CREDIT, *request.own_ids(credit))
-            found[credit] = word_settlements(request, record)
+            found[credit] = word_settlements(request.locale, record)
     return found

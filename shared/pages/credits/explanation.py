@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from datetime import date
 from decimal import Decimal
@@ -24,16 +23,17 @@ from garant.client.status.explanations import (
     Explanation,
     ExplanationProgress,
     FeeLine,
+    TicketLateness,
 )
 from garant.client.tokens import TokenMissing
 from garant.events import Credit, TargetStateChanged
 from garant.events.billing import GoodwillRevision
 from garant.events.codec import decode_ledger_record
 from garant.money import format_amount
-from garant.terms import BUILT_IN, BUILT_IN_OUTAGE, BUILT_IN_UPTIME
+from garant.terms import BUILT_IN, BUILT_IN_OUTAGE, BUILT_IN_UPTIME, Terms
 from shared.calendar import local_date
 from shared.figures.credit_calculation import calculation_steps, earned_amount, format_fraction, word_rate
-from shared.figures.late_wording import late_locale
+from shared.figures.settlements import word_settlements
 from shared.locales.locale import Locale, read_translations
 from shared.locations.monitors import REPORTED_BY
 from shared.pages.context import PageContext
@@ -211,25 +211,15 @@ def _quote_promise(request: PageContext, found: Explanation) -> str:
     return " ".join(word_promise(cause, found.terms, locale.language)).strip()
 
 
+def _word_ticket(request: PageContext, ticket: TicketLateness, terms: Terms) -> tuple[str, str]:
+    """Returns the ticket's severity and its promised time, as the SLA page words them."""
+    locale = terms_locale(request.locale.language).with_severities(terms.severities, "en")
+    return locale.severity_names[ticket.severity], locale.allowance(ticket.promised_time)
+
+
 def read_last_revision(record: CreditRecordResponse | OwnCreditRecord) -> Credit:
     """The event that granted the credit, or last changed it."""
     return decode_ledger_record(msgspec.json.encode(record.event))
-
-
-def word_settlements(request: PageContext, record: CreditRecordResponse | OwnCreditRecord) -> str:
-    """Names each document that settled a part of the credit. A voided invoice's entries cancel out."""
-    sums, text = defaultdict[tuple[str, str], Decimal](Decimal), late_locale(request.locale.language).text
-    for entry in record.entries:
-        for kind in ("invoice", "document", "credit_note"):
-            if number := getattr(entry, kind):
-                sums[kind, number] -= Decimal(entry.amount)
-    parts = [(kind, number, amount) for (kind, number), amount in sums.items()]
-    parts.append(("excess", "", sum(sums.values()) - Decimal(record.granted)))  # the credit was lowered later
-    return " ".join(
-        text(f"settled_{kind}", number=number, amount=request.locale.money(str(amount), record.currency))
-        for kind, number, amount in parts
-        if amount > 0
-    )
 
 
 def _list_reporters(found: Explanation) -> list[tuple[str, str]]:
@@ -279,7 +269,7 @@ def add_explanation(
     """Returns the values for `explanation.html`. The status service computes the explanation in steps.
     `may_wait` waits briefly for a step beyond `after`. `read_month` fetches the customer's month figures."""
     event = read_last_revision(record)
-    of_any_credit = {"record": record, "event": event, "settled": word_settlements(request, record)}
+    of_any_credit = {"record": record, "event": event, "settled": word_settlements(request.locale, record)}
     if isinstance(event, GoodwillRevision):  # it has a reason, and nothing to replay
         texts = read_translations("shared.pages", "templates/goodwill", request.locale.language)
         request.locale = Locale(request.locale.language, request.locale.translations | texts)
@@ -299,6 +289,7 @@ def add_explanation(
         "task": task,
         "found": found,
         "promise": found and _quote_promise(request, found),
+        "ticket_promise": found and found.ticket and _word_ticket(request, found.ticket, found.terms),
         "is_deadline_moved": event.calculation.get("claim") != {"until": str(record.claim_until)},
         "elsewhere_ms": found and found.credit.calculation.get("in_longer_cuts_ms"),
         "granted_uptime": found and found.as_granted.get("uptime_percent"),

@@ -72,6 +72,7 @@ def test_a_credit_is_explained_and_proved_in_text_and_in_json(
     assert (document["credit"]["total"], document["replay_agrees"]) == ("3.29", True)
     assert document["figures"]["down_ms"] == 35 * 60 * MINUTE
     assert len(document["evidence"]) == 4
+    assert (document["billing"], explained.stdout.count("Billing could not be asked")) == (None, 1)
 
 
 def test_a_credit_with_other_bytes_than_the_replay_gives_is_exit_status_1(

@@ -18,6 +18,7 @@ from garant.events.codec import decode_entry_with_event, encode
 from garant.time import HOUR, format_instant
 from services.audit.explanations.credit_proof import explain_from_checkpoints
 from services.audit.figures import monitoring_gaps
+from services.audit.figures.format_values import format_local_time
 from services.audit.previews.credit_preview import preview_partition
 from services.sla.checkpoints import store
 from services.sla.checkpoints.contents import credit_state
@@ -232,3 +233,23 @@ def test_checkpoints_explain_late_credits_and_the_command_one_that_was_never_gra
     message = str(CliRunner().invoke(app, ["explain", MONTH]).exception)
     assert "is 0, so it was never granted. It earns CHF 300.00, but the cap" in message
     assert f"{LATE}: 60.00" in message
+
+
+def test_a_late_response_names_the_severity_that_set_its_deadline_and_the_promised_time():
+    names = t.Severities(down=t.SeverityWords(t.Texts(en="P1", de="Stufe 1")))
+    raised, lowered = (
+        events.SeverityChanged("A-1", "desk/7", severity, instant(f"2026-11-02 {at}"))
+        for severity, at in (("down", "09:30"), ("moderate", "12:00"))
+    )
+    before = [replace(opened(), severity="limited"), raised, lowered, answered()]
+    found, text = explain(run_november(replace(capped(), severities=names), before=before), LATE)
+    ticket = found.ticket
+    assert (ticket.severity, ticket.severity_name, ticket.runs_from) == ("down", "P1", raised.at)
+    assert f"severity P1 promised time 1 hour, from {format_local_time(raised.at, found.zone)}" in text
+    assert "Severity P1 Promised response time 1 hour" in " ".join(page_of(found).split())
+    assert "The promised time ran from" in page_of(found)
+    assert "Schweregrad Stufe 1" in page_of(found, "de")
+
+    found, text = explain(late_november(capped()), LATE)
+    assert "promised time 1 hour due" in text
+    assert "The promised time ran from" not in page_of(found)

@@ -23,7 +23,7 @@ from services.portal.customer_request import CustomerContext
 from services.portal.pages.tickets import word_postponements
 from services.portal.vendor import Vendor
 from shared.figures.late_wording import is_harmless
-from shared.pages.credits.explanation import word_settlements
+from shared.figures.settlements import word_settlements
 from tests.kit.waiting import eventually
 from tests.services.audit.kit.replicas import replica_of
 from tests.services.billing.kit.basics import DEFAULT_RULES
@@ -120,12 +120,9 @@ def test_only_a_deadline_that_moved_against_the_customer_is_named(first, moves, 
 def test_a_settled_credit_names_the_documents_that_still_count(entries, expected):
     blank = dict.fromkeys(("invoice", "document", "credit_note"))
     rows = [SimpleNamespace(**blank | {kind: number}, amount=amount) for kind, number, amount in entries]
-    request, record = (
-        SimpleNamespace(locale=CustomerContext.renderer.read_locale("en", "pages")),
-        SimpleNamespace(granted="8.00", currency="CHF"),
-    )
-    record.entries = rows
-    assert words(word_settlements(request, record)).startswith(f"CHF 5.00 deducted {expected}")
+    locale = CustomerContext.renderer.read_locale("en", "pages")
+    record = SimpleNamespace(granted="8.00", currency="CHF", entries=rows)
+    assert words(word_settlements(locale, record)).startswith(f"CHF 5.00 deducted {expected}")
 
 
 @pytest.mark.parametrize(("month", "word"), [("2026-10", "corrected"), ("2026-11", "imported")])

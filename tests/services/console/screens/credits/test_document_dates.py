@@ -11,7 +11,7 @@ from fastapi import FastAPI, Response
 from msgspec import structs
 from playwright.sync_api import expect
 
-from cli.audit.explain import _describe_decisions
+from cli.audit.billing_record import describe_record
 from garant.client import BILLING
 from garant.client.billing.credits import GET_CREDIT
 from services.billing.api import build_api
@@ -111,8 +111,8 @@ def test_a_command_books_a_date_and_corrects_it(billing):
     wrong, right = date(2025, 12, 3), date(2025, 12, 31)
     assert booked(billing) == [(-20_00, wrong), (0, right), (20_00, None)]
     assert "2025-12-31" in garant("credit ledger S-1")
-    explained = _describe_decisions(BILLING.call(GET_CREDIT, CREDIT))
-    assert [line.partition(" (")[0] for line in explained[-2:]] == [
+    explained = list(describe_record(BILLING.call(GET_CREDIT, CREDIT)))
+    assert [line.partition(" (")[0] for line in explained[-3:-1]] == [
         "The date of F-7 is 2025-12-31",
         "CHF 20.00 was reversed on F-7",
     ]
