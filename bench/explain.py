@@ -29,12 +29,18 @@ from bench.workload import GARANT
 from bench.year import Recorded, Vendor, one_server
 from garant import events
 from garant.events.codec import encode, encode_entry
-from garant.time import DAY, Instant, parse_instant
+from garant.time import DAY, Instant, format_instant, parse_instant
+from services.audit.events.api import event_routes
+from services.audit.replay.follow_journal import read_checkpoints
+from services.audit.replay.past_journal import replay_into_replica
+from services.audit.verdicts.api import verdict_routes
 from services.sla.checkpoints.store import CATALOG_KEY, CheckpointReader
 from services.sla.checkpoints.writer import update_checkpoints
 from services.sla.projections.engine.history import History
 from services.sla.projections.engine.sla_projection import SlaProjection
 from services.sla.runtime.fetching.range_reader import open_range_reader
+from services.sla.runtime.journal import KafkaJournal
+from shared.clock import fixed_clock
 from shared.kafka.blocking_reader import partition_offsets
 from shared.kafka.cloudevents import ORIGIN
 from shared.kafka.ordered_producer import OutgoingRecord, append_records
@@ -43,6 +49,7 @@ from shared.kafka.topic_admin import ensure_topics
 from shared.runtime import logs
 from shared.settings import KafkaSettings
 from shared.topics import CREDITS, JOURNAL, SLA_STATE
+from tests.services.status.kit.served_routes import serve_status
 
 _TURNS = 3
 _ENTRIES_AT_ONCE = 5_000
@@ -138,26 +145,48 @@ def _measure(installation: CreditedJournal, what: str) -> dict[str, Any]:
         "credits": len(credits),
         "wall_s": max(median(_explain(settings, one) for _ in range(_TURNS)) for one in chosen),
         "full_replay_s": _explain(settings, latest, "--full-replay"),
+        **_time_questions(settings, credits[-1]),
         "writer_cpu_s": round(writer_cpu_s, 1),
         "stored_mb": round(_stored_bytes(settings) / 1e6, 1),
     }
 
 
+def _time_questions(settings: KafkaSettings, credit: events.Credit) -> dict[str, float]:
+    """Times the commands about the customer of `credit` that the status service answers from its replica."""
+    journal, month = KafkaJournal(settings), credit.period[:7]
+    replica = replay_into_replica(journal, saved=read_checkpoints(settings))
+    with replica.reading() as histories:
+        now = histories[0].recorded_at
+    commands = {
+        "events_s": ("events", "--account", credit.account),
+        "month_s": ("explain", credit.account, month),
+        "as_of_s": ("explain", credit.account, month, "--as-of", format_instant(now - DAY)),
+    }
+    with serve_status(event_routes(replica), verdict_routes(replica, settings, fixed_clock(now))):
+        return {
+            name: median(_run(settings, *one)[0] for _ in range(_TURNS)) for name, one in commands.items()
+        }
+
+
 def _explain(settings: KafkaSettings, credit: str, *options: str) -> float:
-    """Returns the seconds that the command took."""
+    took, text = _run(settings, "explain", credit, *options)
+    assert ("replay agrees: " if options else "replay agrees, from ") in text, text
+    assert "WRONG" not in text, text
+    return took
+
+
+def _run(settings: KafkaSettings, *arguments: str) -> tuple[float, str]:
+    """Returns the seconds that the command took, and its output."""
     environment = {"GARANT_KAFKA_BOOTSTRAP": settings.bootstrap, "GARANT_KAFKA_PREFIX": settings.prefix}
     environment["PYTHONDONTWRITEBYTECODE"] = ""  # or the source could be compiled in every turn
     began = time.monotonic()
     text = subprocess.run(
-        [GARANT, "explain", credit, *options],
+        [GARANT, *arguments],
         env=os.environ | environment,
         stdout=subprocess.PIPE,
         check=True,
     ).stdout.decode()
-    took = round(time.monotonic() - began, 2)
-    assert ("replay agrees: " if options else "replay agrees, from ") in text, text
-    assert "WRONG" not in text, text
-    return took
+    return round(time.monotonic() - began, 2), text
 
 
 def _stored_bytes(settings: KafkaSettings) -> int:
@@ -180,4 +209,11 @@ def rows(line: dict[str, Any]) -> list[Row]:
         f"{line['wall_s']:.1f} s, or {line['full_replay_s']:.0f} s with `--full-replay`; "
         f"the checkpoints take {line['stored_mb']:g} MB"
     )
-    return [Row(f"`garant explain` after a year with {line['what']}", measured)]
+    asked = (
+        f"all its events take {line['events_s']:.2f} s, and a month's explanation {line['month_s']:.2f} s, "
+        f"or {line['as_of_s']:.0f} s with `--as-of`"
+    )
+    return [
+        Row(f"`garant explain` after a year with {line['what']}", measured),
+        Row(f"One customer after a year with {line['what']}", asked),
+    ]

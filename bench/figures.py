@@ -102,6 +102,8 @@ def _measure_services(services: Services, home: Path, support: Engine, only: str
         "unused budgets": (staff, "/budgets?cause="),
         **{f"Customers, {name}": (staff, f"/customers?{query}") for name, query in lists.items()},
         "a customer": (staff, f"/customers/{visitor.account}"),
+        "a customer's timeline": (staff, f"/timeline?customer={visitor.account}"),
+        "a customer's month": (staff, f"/customers/{visitor.account}/why?month={last}"),
         "a new subscription": (staff, "/customers/subscriptions/new"),
         "a subscription's change": (staff, f"/customers/subscriptions/{visitor.subscription}/change"),
         "next invoices": (staff, "/invoices/next"),

@@ -28,11 +28,13 @@ from garant.events.codec import decode_event, encode, encode_entry
 from garant.time import DAY, HOUR, MINUTE, Instant
 from services.audit.budgets.api import account_budget_routes, budget_routes
 from services.audit.budgets.budget_book import BudgetBook
+from services.audit.events.api import event_routes
 from services.audit.figures.api import account_routes, late_fact_routes
 from services.audit.replay.replica import JournalReplica
 from services.audit.reports.api import report_routes
 from services.audit.reports.past_reports import PastReports
 from services.audit.reports.report_store import ReportStore
+from services.audit.verdicts.api import verdict_routes
 from services.billing.api import build_api as build_billing
 from services.billing.settings import BillingSettings
 from services.billing.statements.api import statement_routes
@@ -190,6 +192,8 @@ class Services:
             report_routes(self.report, PastReports(KafkaJournal(kafka), self.replica), clock),
             budget_routes(self.budgets),
             late_fact_routes(self.replica),
+            event_routes(self.replica),
+            verdict_routes(self.replica, kafka, clock),
             *of_accounts,
         )
         api = build_status(

@@ -1,72 +1,82 @@
-"""`garant explain`: explains why a credit was granted, down to the probe results, and proves it with a
-replay."""
+"""`garant explain`: explains a credit, or why a month or a ticket has earned none."""
 
-from __future__ import annotations
-
-import sys
-from functools import partial
+import time
 
 import click
-from msgspec import structs
-from rich.console import Console
 
-from cli.audit.billing_record import ask_billing, describe_record, summarize_record
-from cli.audit.explanation_page import print_explanation
+from cli.audit.verdicts import print_verdicts, read_verdicts
 from cli.format1.locations import archive_option
-from cli.local.find_broker import connect_kafka, report_waiting
-from cli.terminal.output import one_line
-from garant.client import BILLING
-from garant.client.billing.credits import GET_CREDIT
-from garant.events.codec import encode
-from services.audit.explanations.credit_proof import prove_credit
-from services.audit.explanations.probe_evidence import ReadArchive, find_evidence
+from cli.terminal.options import as_of_option
+from cli.terminal.typed_values import PERIOD
+from garant.errors import OperatorError
+from garant.time import SECOND, parse_instant
 from shared.terms.credit_periods import split_credit_id
 
-_WIDTH = 100
-"""The maximum line width of the printed explanation. A narrower terminal lowers it."""
+_CAUSES = "uptime", "outage", "response", "goodwill"
 
 
 @click.command()
-@click.argument("credit")
-@archive_option(help="Read probe results that Kafka has deleted from this archive.")
+@click.argument("name", metavar="ID")
+@click.argument("month", type=PERIOD, required=False)
 @click.option(
-    "--full-replay", is_flag=True, help="Replay the journal from its beginning, not from a checkpoint."
+    "--kind",
+    type=click.Choice(["account", "subscription", "ticket"]),
+    help="What ID names, if several customers use it.",
+)
+@as_of_option
+@archive_option(help="Read a credit's probe results that Kafka has deleted from this archive.")
+@click.option(
+    "--full-replay", is_flag=True, help="Prove a credit from the journal's beginning, not a checkpoint."
 )
 @click.option("--json", "as_json", is_flag=True, help="Print one JSON object instead of text.")
-def explain(credit: str, archive: str | None, as_json: bool, full_replay: bool = False) -> None:
-    """Explain why a credit was granted, and verify it.
+def explain(
+    name: str,
+    month: str | None,
+    kind: str | None,
+    as_of: str | None,
+    archive: str | None,
+    as_json: bool,
+    full_replay: bool,
+) -> None:
+    """Explain a credit, or why there is none.
 
-    CREDIT is its id, like S-1/outage/2026-10-10T00:00:00.000Z. Exit status 1 if a replay of the journal leads
-    to another credit.
+    \b
+      garant explain A-1 2026-10          an account's or a subscription's month
+      garant explain T-7                  a ticket
+      garant explain S-1/uptime/2026-10   a credit, with its proof
+
+    A month's explanation has its uptime, each outage and whether it counted, and each ticket's deadline.
+    MONTH may also be a quarter like 2026-Q4, or a year. Without it, the last two months are explained.
+
+    For a credit, the exit status is 1 if it was not granted, or if a replay of the journal leads to another
+    one.
     """
-    if split_credit_id(credit)[1] == "goodwill":
-        record = BILLING.call(GET_CREDIT, credit)
-        lines = [f"{credit} is goodwill. Staff gave it, so there is no calculation to replay."]
-        for one in (entry for entry in record.entries if entry.revision):
-            done = "given" if one.revision == 1 else "taken back"
-            lines.append(f"{one.booked_at}: {one.currency} {one.amount.lstrip('-')} {done}: {one.note}")
-        lines += describe_record(record)
-        document = {"credit": record.event, "billing": summarize_record(record)}
-        click.echo(encode(document) if as_json else "\n".join(map(one_line, lines)))
-        return
-    settings = connect_kafka()
-    explanation = prove_credit(settings, credit, full_replay, report_waiting)
-    evidence = find_evidence(settings, explanation.changes, None if archive is None else _reader_of(archive))
-    booked = ask_billing(credit)
-    if as_json:
-        added = {"evidence": evidence, "billing": summarize_record(booked)}
-        sys.stdout.buffer.write(encode(structs.asdict(explanation) | added) + b"\n")
-        if isinstance(booked, str):
-            click.echo(f"warning: {booked}", err=True)
-    else:
-        console = Console(highlight=False)
-        console.width = min(console.width, _WIDTH) if console.is_terminal else _WIDTH
-        print_explanation(console, explanation, evidence, booked)
-    if not explanation.replay_agrees:
-        raise SystemExit(1)
+    then = None if as_of is None else parse_instant(as_of)
+    if then is not None and then > time.time() * SECOND:
+        raise click.BadParameter("it must be a time that has passed", param_hint="--as-of")
+    subscription, cause, subject = split_credit_id(name)
+    if kind or cause not in _CAUSES:
+        if archive or full_replay:
+            raise click.UsageError(
+                "--archive and --full-replay are for a credit's id, like S-1/uptime/2026-10."
+            )
+        return print_verdicts(read_verdicts(name, month, kind, as_of), then is not None, as_json)
+    if month:
+        raise click.UsageError("A credit's id has its period already. Leave out MONTH.")
+    # Only a credit's proof needs a Kafka client, which is slow to load.
+    from cli.audit.explain_credit import explain_credit
+    from services.sla.checkpoints.credit_revisions import UnknownCredit
 
-
-def _reader_of(archive: str) -> ReadArchive:
-    from cli.archive.read_archive import read_since  # only the archive needs pyarrow
-
-    return partial(read_since, archive)
+    try:
+        explain_credit(name, archive, as_json, full_replay, then)
+    except UnknownCredit as unknown:
+        try:
+            if cause == "response":
+                found = read_verdicts(subject, None, "ticket", as_of)
+            else:
+                found = read_verdicts(subscription, subject, "subscription", as_of)
+        except OperatorError:
+            raise unknown from None  # its message suggests similar ids
+        click.echo(f"No credit with the id {name} was granted. This is why:", err=True)
+        print_verdicts(found, then is not None, as_json)
+        raise SystemExit(1) from None

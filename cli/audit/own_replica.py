@@ -6,10 +6,9 @@ from contextlib import contextmanager
 from cli.local.find_broker import connect_kafka
 from garant.errors import InvalidRequest, NotFound, OperatorError
 from services.audit.replay.follow_journal import read_checkpoints
-from services.audit.replay.past_journal import PastJournal, check_past, replay_into_replica
+from services.audit.replay.past_journal import PastJournal, replay_into_replica
 from services.audit.replay.replica import JournalReplica
 from services.sla.runtime.journal import KafkaJournal
-from shared.clock import wall_clock
 from shared.runtime import logs
 
 
@@ -23,7 +22,6 @@ def open_replica(as_of: int | None = None) -> Iterator[JournalReplica]:
         if as_of is None:
             yield replay_into_replica(journal, saved=read_checkpoints(kafka))
         else:
-            check_past(as_of, wall_clock())
             yield replay_into_replica(PastJournal(journal, as_of))
     except (InvalidRequest, NotFound) as error:
         raise OperatorError(str(error)) from None

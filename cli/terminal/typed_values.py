@@ -82,13 +82,16 @@ def _read_instant(text: str) -> str:
 def _read_day_or_instant(text: str) -> str:
     if ":" in text:
         return _read_instant(text)
-    try:
-        return _read_date(text)
-    except UnreadableValue as error:
-        if not isinstance(error, AmbiguousValue):
-            with suppress(UnreadableValue):
-                return _read_month(text)
-        raise
+    with suppress(UnreadableValue):
+        return _read_month(text)
+    return _read_date(text)
+
+
+def _read_period(text: str) -> str:
+    from shared.terms.credit_periods import read_period
+    from shared.user_input.dates import read_range_end
+
+    return text.upper() if read_period(text.upper()) else f"{read_range_end(text):%Y-%m}"
 
 
 def _duration_in(unit: str, unit_ms: int) -> TypedValue:
@@ -153,6 +156,8 @@ INSTANT = TypedValue("instant", _read_instant)
 """The parameter type for a point in time, which it converts to RFC 3339 in UTC."""
 DAY_OR_INSTANT = TypedValue("time", _read_day_or_instant)
 """The parameter type for a month, a date or a point in time, which it converts like the three above."""
+PERIOD = TypedValue("month", _read_period)
+"""The parameter type for a month, a quarter or a year. A date stands for its month."""
 MINUTES, SECONDS = _duration_in("minutes", MINUTE), _duration_in("seconds", SECOND)
 """Parameter types that convert a duration to whole minutes or seconds. A bare number is in that unit."""
 CURRENCY = TypedValue("currency", _read_currency)

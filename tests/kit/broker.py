@@ -92,6 +92,7 @@ def refuse_open_clients(bootstrap: str) -> Iterator[None]:
 
     def are_closed() -> bool:
         if list_connections() - before:
+            gc.unfreeze()  # a replay in this process exempts all objects from collection
             gc.collect()  # a producer of librdkafka closes when it is collected
         return not list_connections() - before
 

@@ -4,9 +4,9 @@ from collections.abc import Iterator
 from functools import partial
 from time import monotonic
 
-from garant.errors import InvalidRequest, Unavailable
-from garant.time import MINUTE, format_instant
-from services.audit.replay.past_journal import PastJournal, replay_into_replica
+from garant.errors import Unavailable
+from garant.time import MINUTE
+from services.audit.replay.past_journal import PastJournal, check_past, replay_into_replica
 from services.audit.replay.replica import JournalReplica
 from services.audit.replay.worker_processes import run_tasks
 from services.audit.reports.report_store import ReportStore, StoredReport
@@ -36,8 +36,7 @@ class PastReports:
     def read(self, as_of: int, now: int) -> StoredReport | None:
         """Returns the figures at the time `as_of` (ms), or None if they are not ready within a few seconds.
         Raises InvalidRequest for a time after `now`, and Unavailable if the replay fails."""
-        if as_of > now:
-            raise InvalidRequest(f"{format_instant(as_of)} is in the future; choose a time that has passed")
+        check_past(as_of, now)
         is_recent = now - as_of < _SETTLED_AFTER
         key = as_of, is_recent, self._replica.generation
         with self._replays.changed:

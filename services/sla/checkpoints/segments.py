@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import zlib
 from collections.abc import Callable, Iterable, Sequence
-from functools import cache, partial
+from functools import cache
 
 import msgspec
 
@@ -47,8 +47,9 @@ class SegmentReader:
 
     def load_packed(self) -> list[Shards]:
         """Returns each segment as it is stored, for `look_up_packed`."""
-        load = partial(self._reader.load, self._partition, kind=bytes)
-        return [[*map(load, segment.shards)] for segment in self._segments]
+        return [
+            [self._reader.load(self._partition, one, bytes) for one in its.shards] for its in self._segments
+        ]
 
     def _load(self, shard: Stored) -> Lists:
         data = self._reader.load(self._partition, shard, bytes)

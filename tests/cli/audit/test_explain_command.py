@@ -20,6 +20,7 @@ from garant.client.status.explanations import ConfirmedChange, JournalledEvent, 
 from garant.events import (
     Check,
     CheckOutcome,
+    DowntimeCorrected,
     Event,
     ProbeResult,
     ProbeResults,
@@ -185,3 +186,39 @@ def test_a_state_that_a_person_stated_has_no_probe_results(topics: KafkaSettings
     assert (found.votes, found.failures) == ((), ())
     assert found.note is not None
     assert "published by a person" in found.note
+
+
+def test_a_month_and_a_credit_are_explained_as_the_journal_knew_them(
+    publish: Publish, publish_journal: PublishJournal
+) -> None:
+    """Without a status service, as for an auditor. A correction on 20 November takes October's outages
+    away."""
+    first, last, at = (parse_instant(f"2026-{day}T00:00:00Z") for day in ("10-01", "11-01", "11-20"))
+    correction = DowntimeCorrected("shop", first, last, "up", "our probes were wrong", "olga", at)
+    records = journal([*october_with_outages(), ("2026-11-20T00:00:00.000Z", correction)])
+    publish_journal(records)
+    for revision in (one for revisions in credits(records).values() for one in revisions):
+        publish(CREDITS, revision.data)
+    before = "--as-of", "2026-11-19T23:59:59Z"
+    today, then = (" ".join(explain("A-1", "10/2026", *more).stdout.split()) for more in ((), before))
+    assert today.startswith("Account A-1, October 2026: No credit.")
+    assert "removed by a correction. (our probes were wrong · olga)" in today
+    assert "as of 20 Nov 2026, 00:59:59: Credited: CHF 9.87." in then
+    assert (f"garant explain {OUTAGE}" in then, "correction" in then) == (True, False)
+    documents = [json.loads(explain(OUTAGE, "--json", *more).stdout) for more in ((), before)]
+    assert [(one["credit"]["total"], one["replay_agrees"]) for one in documents] == [
+        ("0.00", True),
+        ("6.58", True),
+    ]
+    open_month = explain(UPTIME, "--as-of", "2026-10-20T00:00:00Z")
+    assert (open_month.exit_code, "No credit for uptime yet" in open_month.stdout) == (1, True)
+    assert "knows no account" in str(explain("A-1", "--as-of", "2026-01-01T00:00:00Z").exception)
+    assert (
+        explain("A-1", "--as-of", "2099-01-01T00:00:00Z").exit_code
+        == explain(UPTIME, "2026-10").exit_code
+        == 2
+    )
+    listed = (
+        CliRunner().invoke(app, ["events", "--subscription", "S-1", "--type", "adjusted", "--json"]).stdout
+    )
+    assert [json.loads(line)["event"]["total"] for line in listed.splitlines()] == ["0.00", "0.00"]

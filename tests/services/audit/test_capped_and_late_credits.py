@@ -14,7 +14,7 @@ from cli.outages.credit_report import credits_as_json
 from garant import events
 from garant import terms as t
 from garant.client.status.explanations import RequestSum
-from garant.events.codec import decode_entry_with_event, encode
+from garant.events.codec import decode_entry_with_event
 from garant.time import HOUR, format_instant
 from services.audit.explanations.credit_proof import explain_from_checkpoints
 from services.audit.figures import monitoring_gaps
@@ -24,12 +24,11 @@ from services.sla.checkpoints import store
 from services.sla.checkpoints.contents import credit_state
 from services.sla.checkpoints.writer import update_checkpoints
 from shared.figures.gaps import read_basis
-from shared.topics import SUBSCRIPTION_EVENTS
 from tests.services.audit.kit.evidence import events_in, file_of
 from tests.services.audit.kit.example_journal import journal
 from tests.services.audit.kit.explanations import MONTH, OUTAGE, explain, page_of
 from tests.services.audit.kit.what_if import rows, what_if
-from tests.services.sla.kit.checkpoints import record, send
+from tests.services.sla.kit.checkpoints import record
 from tests.services.sla.kit.other_terms import promise, run_november, run_year, subscribed, tiers, uptime
 from tests.services.sla.kit.story import corrected, granted, instant, started
 
@@ -228,11 +227,10 @@ def test_checkpoints_explain_late_credits_and_the_command_one_that_was_never_gra
     update_checkpoints(topics, 0)
     quick, full = explain_from_checkpoints(topics, LATE), explain(story, LATE)[0]
     assert replace(quick, checkpoints=(), replayed_entries=full.replayed_entries) == full
-    send(topics, SUBSCRIPTION_EVENTS, [encode(entries[1].event)])
-    monkeypatch.setattr("services.audit.replay.present_history.PresentHistories.partition_of", lambda *_: 0)
-    message = str(CliRunner().invoke(app, ["explain", MONTH]).exception)
-    assert "is 0, so it was never granted. It earns CHF 300.00, but the cap" in message
-    assert f"{LATE}: 60.00" in message
+    answer = CliRunner().invoke(app, ["explain", MONTH])
+    assert (answer.exit_code, f"No credit with the id {MONTH} was granted" in answer.stderr) == (1, True)
+    assert "It earns CHF 300.00, but the terms cap credits at CHF 120.00." in answer.stdout
+    assert "CHF 60.00 of the cap went to the late response to ticket desk/7." in answer.stdout
 
 
 def test_a_late_response_names_the_severity_that_set_its_deadline_and_the_promised_time():

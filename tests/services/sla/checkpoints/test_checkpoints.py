@@ -111,6 +111,14 @@ def test_explain_verify_and_replay_name_late_facts(installation, billing):
     assert (last["recorded_at"], last["authors"]) == ("2026-12-30T12:00:00.000Z", ["anna"])
 
 
+def test_checkpoints_that_hide_events_from_the_timeline_are_found(topics, monkeypatch, billing):
+    record(topics, RECORDS)
+    with monkeypatch.context() as patch:
+        patch.setattr(writer.EventIndex, "add", lambda *_: None)
+        update_checkpoints(topics, 0)
+    assert wrong_checkpoints() == ["changed-checkpoint:sla.journal/0/events"]
+
+
 def test_checkpoints_that_hide_late_facts_are_found(topics, monkeypatch, billing):
     record(topics, RECORDS)
     with monkeypatch.context() as patch:
