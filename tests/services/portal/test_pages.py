@@ -361,7 +361,7 @@ def test_a_credit_is_explained_claimed_once_and_proved_by_the_evidence(browser, 
         page.set_viewport_size({"width": 360, "height": 740})
         assert page.evaluate("document.documentElement.scrollWidth") <= 360
         page.get_by_role("button", name="Claim CHF 30.00").dblclick()
-        expect(page.get_by_text("Claimed on 15 Dec 2026")).to_be_visible()
+        expect(page.get_by_text("Claimed on 15 Dec 2026 (deadline: ")).to_be_visible()
         expect(page.get_by_text("will be deducted from your next")).to_be_visible()
 
         page.get_by_role("link", name="Evidence file").click()

@@ -43,7 +43,7 @@ def test_claims_are_recorded_and_a_write_off_is_paid_out(browser, start_console,
             page.get_by_label("The customer asked on").fill("2026-01-14")
             page.get_by_label("Reference, such as").fill("<b>T-7</b>")
             page.get_by_role("button", name="Record claim").click()
-            expect(page.get_by_text("Claimed on 14 Jan 2026 · <b>T-7</b>")).to_be_visible()
+            expect(page.get_by_text("Claimed on 14 Jan 2026 · <b>T-7</b> (deadline: 15 Jan 2026)")).to_be_visible()
 
             page.goto("/credits/S-1/uptime/2025-06")
             follow_main_action(page, "Record claim")
@@ -70,7 +70,8 @@ def test_claims_are_recorded_and_a_write_off_is_paid_out(browser, start_console,
             billing.book(credit("9.00", period="2025-04", rule="none"))
             billing.book(credit("-9.00", total="0.00", revision=2, period="2025-04", rule="none"))
             page.goto("/credits")
-            expect(page.get_by_text("Withdrawn")).to_have_count(1)
+            expect(page.get_by_text("Uptime in March 2025")).to_be_visible()
+            expect(page.get_by_text("Withdrawn")).to_have_count(0)
             for period, words in (
                 ("2025-11", "less than you have already received"),
                 ("2025-04", "credit has been withdrawn"),
@@ -81,4 +82,6 @@ def test_claims_are_recorded_and_a_write_off_is_paid_out(browser, start_console,
                 link = page.get_by_role("link", name="/credits/shared/").inner_text()
                 page.goto(link[link.index("/credits/shared/") :])
                 expect(page.get_by_text(words)).to_be_visible()
+            page.goto("/credits")  # a link was shared, so the withdrawn credit is listed now
+            expect(page.get_by_text("Withdrawn")).to_have_count(1)
             page.close()
