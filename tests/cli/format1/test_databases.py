@@ -212,6 +212,9 @@ def test_billing_shows_the_same_and_goes_on_without_charging_anything_again(upgr
         elif route.endswith("/credits") or route == "billing /held":
             names = "credit amount" if route == "billing /held" else "credit granted used settled open"
             shown = http.get(route.split()[1]).json()
+            if route.endswith("/credits"):  # a list leaves out the unused credits that were withdrawn
+                assert {one["credit"] for one in shown} <= {one["credit"] for one in answer}
+                shown = [http.get(f"/credits/{one['credit']}").json() for one in answer]
             assert [pick(one, names) for one in shown] == [pick(one, names) for one in answer]
 
     engine, records = upgrade.engines["billing"], [one.value for _, one in upgrade.records(CREDITS)]

@@ -43,7 +43,9 @@ def test_claims_are_recorded_and_a_write_off_is_paid_out(browser, start_console,
             page.get_by_label("The customer asked on").fill("2026-01-14")
             page.get_by_label("Reference, such as").fill("<b>T-7</b>")
             page.get_by_role("button", name="Record claim").click()
-            expect(page.get_by_text("Claimed on 14 Jan 2026 · <b>T-7</b> (deadline: 15 Jan 2026)")).to_be_visible()
+            expect(
+                page.get_by_text("Claimed on 14 Jan 2026 · <b>T-7</b> (deadline: 15 Jan 2026)")
+            ).to_be_visible()
 
             page.goto("/credits/S-1/uptime/2025-06")
             follow_main_action(page, "Record claim")
