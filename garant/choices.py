@@ -21,6 +21,8 @@ PeriodLength = Literal["month", "quarter", "year"]
 V2_TERMS = ("half-year", "quarter")
 """The billing periods whose subscriptions start with `SubscriptionStartedV2`."""
 AlertKind = Literal["target", "ticket", "budget", "outage"]
+DocumentKind = Literal["invoice", "credit_note", "document"]
+"""What can settle a credit: an invoice or a credit note of Garant's own, or another system's document."""
 CreditStatus = Literal["claimable", "expired", "held", "open", "deducted", "written-off"]
 """The status of a credit:
 

@@ -15,11 +15,10 @@ from typing import Literal, NamedTuple, get_args
 from msgspec import Struct
 from msgspec.structs import force_setattr, replace
 
-from garant.choices import CreditStatus
+from garant.choices import CreditStatus, DocumentKind
 from garant.money import Amount
 from garant.time import Instant
 from services.billing.credits.purposes import Purpose, infer_purpose
-from shared.requests.support.customer_emails import DocumentKind
 
 EntryKind = Literal["credit", "deduction", "reversal", "settlement", "write-off"]
 """What a ledger entry records:

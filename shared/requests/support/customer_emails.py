@@ -8,7 +8,7 @@ from typing import Annotated, Literal
 
 from pydantic import Base64Bytes, BaseModel, Field
 
-from garant.choices import LANGUAGES, Language
+from garant.choices import LANGUAGES, DocumentKind, Language
 from shared.requests.support.invoice_email import MAX_PDF_BYTES
 from shared.web.api import AnyId, ShortText
 
@@ -17,7 +17,6 @@ MOST_CREDITS = 100
 
 _Hundredths = Annotated[int, Field(ge=0, lt=2**63)]
 CreditOutcome = Literal["open", "ending", "forfeits", "settled", "to-take-back"]
-DocumentKind = Literal["invoice", "credit_note", "document"]
 """The kind "document" stands for an invoice or a credit note from an external billing system."""
 Tax = Literal["vat", "gst", "none"]
 
