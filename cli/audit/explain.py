@@ -26,7 +26,7 @@ _CAUSES = "uptime", "outage", "response", "goodwill"
 @as_of_option
 @archive_option(help="Read a credit's probe results that Kafka has deleted from this archive.")
 @click.option(
-    "--full-replay", is_flag=True, help="Prove a credit from the journal's beginning, not a checkpoint."
+    "--full-replay", is_flag=True, help="Replay the journal from its beginning, not from a checkpoint."
 )
 @click.option("--json", "as_json", is_flag=True, help="Print one JSON object instead of text.")
 def explain(
@@ -56,11 +56,9 @@ def explain(
         raise click.BadParameter("it must be a time that has passed", param_hint="--as-of")
     subscription, cause, subject = split_credit_id(name)
     if kind or cause not in _CAUSES:
-        if archive or full_replay:
-            raise click.UsageError(
-                "--archive and --full-replay are for a credit's id, like S-1/uptime/2026-10."
-            )
-        return print_verdicts(read_verdicts(name, month, kind, as_of), then is not None, as_json)
+        if archive:
+            raise click.UsageError("--archive has probe results for a credit's id, like S-1/uptime/2026-10.")
+        return print_verdicts(read_verdicts(name, month, kind, as_of, full_replay), then is not None, as_json)
     if month:
         raise click.UsageError("A credit's id has its period already. Leave out MONTH.")
     # Only a credit's proof needs a Kafka client, which is slow to load.
@@ -72,9 +70,9 @@ def explain(
     except UnknownCredit as unknown:
         try:
             if cause == "response":
-                found = read_verdicts(subject, None, "ticket", as_of)
+                found = read_verdicts(subject, None, "ticket", as_of, full_replay)
             else:
-                found = read_verdicts(subscription, subject, "subscription", as_of)
+                found = read_verdicts(subscription, subject, "subscription", as_of, full_replay)
         except OperatorError:
             raise unknown from None  # its message suggests similar ids
         click.echo(f"No credit with the id {name} was granted. This is why:", err=True)

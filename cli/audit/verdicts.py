@@ -22,19 +22,20 @@ _REPLAY_TIMEOUT_S = 600
 _BILLING_TIMEOUT_S = 5
 
 
-def read_verdicts(name: str, period: str | None, kind: Any, as_of: str | None) -> Verdicts:
-    """Asks the status service, or else Kafka, which is all that an auditor may have. Raises OperatorError."""
+def read_verdicts(name: str, period: str | None, kind: Any, as_of: str | None, full_replay: bool) -> Verdicts:
+    """Asks the status service, or else Kafka, which is all that an auditor may have. A `full_replay`
+    trusts neither that service nor the checkpoints. Raises OperatorError."""
     with suppress(ServiceAway, TokenMissing):
         timeout_s = _REPLAY_TIMEOUT_S if as_of else None
-        return STATUS.call(GET_VERDICTS, name, period=period, kind=kind, as_of=as_of, timeout_s=timeout_s)
+        if not full_replay:
+            return STATUS.call(GET_VERDICTS, name, period=period, kind=kind, as_of=as_of, timeout_s=timeout_s)
     from cli.audit.own_replica import open_replica
     from services.audit.verdicts import account_verdicts
     from shared.clock import wall_clock
 
-    then = parse_instant(as_of) if as_of else None
-    with open_replica(then) as replica:
-        question = account_verdicts.Question(name, period, kind)
-        found = account_verdicts.read_verdicts(replica, question, wall_clock() if then is None else then)
+    now = parse_instant(as_of) if as_of else wall_clock()
+    with open_replica(now if as_of or full_replay else None) as replica:
+        found = account_verdicts.read_verdicts(replica, account_verdicts.Question(name, period, kind), now)
     return GET_VERDICTS.read(found.model_dump(mode="json"))
 
 
@@ -42,7 +43,7 @@ def print_verdicts(found: Verdicts, is_past: bool, as_json: bool) -> None:
     """Prints the verdicts. Billing knows only the present, so it is not asked about one that `is_past`."""
     if as_json:
         return print_json(found)
-    names, booked = Names("en", found.zone), dict[str, CreditResponse]()
+    names, booked = Names("en", found.zone, severities=found.severity_names), dict[str, CreditResponse]()
     if list_credits(found) and not is_past:
         with suppress(OperatorError):
             billing = BILLING._replace(timeout_s=_BILLING_TIMEOUT_S)

@@ -89,9 +89,12 @@ def _read_day_or_instant(text: str) -> str:
 
 def _read_period(text: str) -> str:
     from shared.terms.credit_periods import read_period
-    from shared.user_input.dates import read_range_end
 
-    return text.upper() if read_period(text.upper()) else f"{read_range_end(text):%Y-%m}"
+    if read_period(text.upper()):
+        return text.upper()
+    with suppress(UnreadableValue):
+        return _read_date(text)[:7]
+    return _read_month(text)
 
 
 def _duration_in(unit: str, unit_ms: int) -> TypedValue:

@@ -97,7 +97,8 @@ def _word_period(period: PeriodVerdict, names: Names, booked: Booked) -> Finding
         lines += _word_credit(period.credit, names, booked)
     else:
         lines.append(locale.text(f"why_period_{period.reason}", time=names.time(period.closes_at)))
-    lines.append(month_wording.word_exclusion_cost(figures, language))
+    if (cost := figures.exclusion_cost) and cost.credit != cost.credit_without:
+        lines.append(month_wording.word_exclusion_cost(figures, language))
     lines.append(month_wording.word_awaited_usage(figures, language))
     title = locale.text("why_uptime_under", terms=figures.terms)
     return Finding(title, [*filter(None, lines)], _granted([period.credit]))
@@ -136,12 +137,17 @@ def _word_outage(outage: OutageVerdict, names: Names, booked: Booked) -> Iterato
     for credit in outage.credits:
         yield from _word_credit(credit, names, booked)
     if outage.longer_than_ms is not None and outage.counted_ms and not outage.credits:
-        yield locale.text("why_no_own_credit", time=locale.duration(outage.longer_than_ms))
+        whole_ms = outage.counted_ms + sum(one.ms for one in outage.discounts if one.reason == "other_period")
+        is_short = whole_ms <= outage.longer_than_ms and not outage.is_ongoing
+        key = "why_no_own_credit" if is_short else "why_own_credit_later"
+        yield locale.text(key, time=locale.duration(outage.longer_than_ms))
 
 
 def _word_ticket(ticket: TicketVerdict, names: Names, booked: Booked) -> Finding:
     locale, response, lines = names.locale, ticket.response, []
-    if response.due_at is not None:
+    if response.due_at is not None and ticket.promised is None:
+        lines.append(locale.text("response_moved", time=names.time(response.due_at)))
+    elif response.due_at is not None:
         promised = terms_locale(names.language).allowance(ticket.promised)
         clock = "always" if ticket.around_the_clock else "hours"
         times = {"since": names.time(ticket.counted_from), "due": names.time(response.due_at)}

@@ -124,6 +124,9 @@ class Verdicts(Figures):
     as_of: Time
     months: list[str] = Field(description="The months that are explained; empty for a single ticket")
     earliest_month: str = Field(description="The account's first month with a subscription or a ticket")
+    severity_names: dict[str, str] = Field(
+        description="The vendor's own English names, if the terms have any"
+    )
     periods: list[PeriodVerdict]
     tickets: list[TicketVerdict]
 

@@ -2,17 +2,13 @@
 
 from __future__ import annotations
 
-from typing import cast
-
 from garant.client.status.explanations import TicketLateness
 from garant.events import Credit
-from garant.terms import SupportTerms
 from garant.time import Instant
-from services.audit.figures.responses import counted_severity
+from services.audit.figures.responses import counted_severity, promised_time
 from services.sla.projections.engine.history import History
-from services.sla.projections.measures.support_hours import support_hours
 from services.sla.projections.measures.timeline import NEVER
-from services.sla.projections.promises.deadlines import ResponseTerms, TicketEnding
+from services.sla.projections.promises.deadlines import TicketEnding
 from shared.terms.versions import TermsVersion
 from shared.terms.wording.locale import terms_locale
 
@@ -28,13 +24,7 @@ def find_lateness(history: History, credit: Credit) -> tuple[TicketLateness, Ter
     instants = {"answered": ending.answered_at, "closed": ending.closed_at, "withdrawn": ending.withdrawn_at}
     endings = {how: Instant(at) for how, at in instants.items() if at < NEVER}
     version = history.terms.numbered(late.terms).for_plan(late.plan)
-    support, since, severity = (
-        cast(SupportTerms, version.terms.support),
-        ticket.basis.since,
-        counted_severity(ticket),
-    )
-    hours = support_hours(support.zone or ticket.zone, support)
-    terms = ResponseTerms(version.version, support, hours, ticket.deployment)
+    severity = counted_severity(ticket)
     lateness = TicketLateness(
         name,
         Instant(ticket.received_at),
@@ -47,7 +37,7 @@ def find_lateness(history: History, credit: Credit) -> tuple[TicketLateness, Ter
         credit.calculation.get("after", {}).get("tickets", []),
         severity,
         terms_locale("en").with_severities(version.terms.severities, "en").severity_names[severity],
-        terms.promised_time(since, severity) if terms.due(since, severity)[0] == late.due_at else None,
-        Instant(since),
+        promised_time(ticket, history.terms),
+        Instant(ticket.basis.since),
     )
     return lateness, version

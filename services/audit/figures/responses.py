@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from garant.choices import Severity
 from garant.client.status.account_month import Resolution, ResponseOutcome
+from services.sla.projections.engine.history import History
+from services.sla.projections.engine.tickets import Tickets
 from services.sla.projections.measures.timeline import NEVER
-from services.sla.projections.promises.deadlines import TicketHistory
+from services.sla.projections.promises.deadlines import ResponseTerms, TicketHistory
 from shared.terms.versions import TermsVersions
 
 
@@ -18,6 +20,20 @@ def promised_due_at(ticket: TicketHistory, terms: TermsVersions) -> int | None:
 def counted_severity(ticket: TicketHistory) -> Severity:
     """The severity under which the first response counts: the one that set its deadline, if it has one."""
     return ticket.basis.severity if ticket.has_deadline else ticket.severity
+
+
+def response_terms(ticket: TicketHistory, terms: TermsVersions) -> ResponseTerms | None:
+    """The support terms of a covered ticket; None if they promise no support."""
+    return Tickets(History(terms=terms)).terms_of(ticket)
+
+
+def promised_time(ticket: TicketHistory, terms: TermsVersions) -> str | None:
+    """The time for the ticket's first response as its terms write it, such as "4h". None if that time does
+    not lead to the deadline, as under rules that have since been corrected."""
+    own, since, severity = response_terms(ticket, terms), ticket.basis.since, ticket.basis.severity
+    return (
+        own.promised_time(since, severity) if own and own.due(since, severity)[0] == ticket.due_at else None
+    )
 
 
 def response_outcome(ticket: TicketHistory, terms: TermsVersions | None = None) -> ResponseOutcome:

@@ -39,7 +39,10 @@ def find_subject(replica: JournalReplica, question: Question) -> tuple[Kind, str
     with replica.reading():
         found = [(kind, account) for kind in kinds if (account := replica.find_account(kind, question.name))]
     if not found:
-        raise NotFound(f"the journal knows no {' or '.join(kinds)} {question.name}; check the id's spelling")
+        what = question.kind or "account, subscription or ticket"
+        raise NotFound(
+            f"the journal knows no {what} {question.name}; `garant customer list` has the accounts"
+        )
     if len({account for _, account in found}) > 1:
         meanings = " or ".join(kind for kind, _ in found)
         raise InvalidRequest(f"{question.name} is an id of several customers; give its kind: {meanings}")
@@ -51,7 +54,8 @@ def read_verdicts(replica: JournalReplica, question: Question, now: int) -> Verd
     with replica.reading() as histories:
         (kind, account), (name, period, _) = find_subject(replica, question), question
         owned = [(histories[number], ids) for number, ids in replica.ids_of(account).items()]
-        zone, journal = owned[0][0].terms.zone, TicketJournal(replica)
+        terms, journal = owned[0][0].terms, TicketJournal(replica)
+        zone = terms.zone
         present = month_of(local_date(now, zone))
         months = [] if kind == "ticket" else _list_months(period, zone, present)
         start, end = (
@@ -81,6 +85,7 @@ def read_verdicts(replica: JournalReplica, question: Question, now: int) -> Verd
         as_of=now,
         months=[*map(month_name, months)],
         earliest_month=month_name(min(first_days)),
+        severity_names=terms.on(local_date(now, zone)).terms.severities.pick("name", "en", "en"),
         periods=sorted(periods, key=lambda one: one.closes_at),
         tickets=sorted(tickets, key=lambda one: (one.response.received_at, one.response.ticket)),
     )

@@ -5,10 +5,10 @@ from garant.terms import LateCredit
 from garant.time import MINUTE
 from services.audit.explanations.recalculation import recalculate
 from services.audit.figures.account_month import first_response
+from services.audit.figures.responses import promised_time, response_terms
 from services.audit.figures.ticket_journal import TicketJournal
 from services.audit.verdicts.earned_credit import describe_earned
 from services.sla.projections.engine.history import History
-from services.sla.projections.engine.tickets import Tickets
 from services.sla.projections.measures.availability import SubscriptionView
 from services.sla.projections.promises.uptime import closes_at
 from shared.calendar import local_date, month_of
@@ -24,7 +24,7 @@ _NOT_LATE: dict[str, TicketReason] = {
 def judge_ticket(history: History, journal: TicketJournal, name: str, now: int) -> TicketVerdict:
     """Explains the ticket `name` as of `now` (ms). Call it within `replica.reading`."""
     ticket, response = history.tickets[name], first_response(history, journal, name)
-    terms = None if response.due_at is None else Tickets(History(terms=history.terms)).terms_of(ticket)
+    terms = None if response.due_at is None else response_terms(ticket, history.terms)
     rule, credit, late_by_ms = terms.terms.late_credit if terms else None, None, 0
     reason = _NOT_LATE.get(response.outcome, "not_paid") if ticket.covered else "uncovered"
     if terms and ticket.response_at is not None and response.outcome == "late":
@@ -42,7 +42,7 @@ def judge_ticket(history: History, journal: TicketJournal, name: str, now: int) 
     return TicketVerdict(
         response=response,
         reason=reason,
-        promised=terms.promised_time(ticket.basis.since, ticket.basis.severity) if terms else None,
+        promised=promised_time(ticket, history.terms) if terms else None,
         counted_from=ticket.basis.since if terms else ticket.received_at,
         around_the_clock=ticket.around_the_clock,
         late_by_ms=late_by_ms,

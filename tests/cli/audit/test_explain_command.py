@@ -202,6 +202,7 @@ def test_a_month_and_a_credit_are_explained_as_the_journal_knew_them(
     before = "--as-of", "2026-11-19T23:59:59Z"
     today, then = (" ".join(explain("A-1", "10/2026", *more).stdout.split()) for more in ((), before))
     assert today.startswith("Account A-1, October 2026: No credit.")
+    assert " ".join(explain("A-1", "2026-10", "--full-replay").stdout.split()) == today
     assert "removed by a correction. (our probes were wrong · olga)" in today
     assert "as of 20 Nov 2026, 00:59:59: Credited: CHF 9.87." in then
     assert (f"garant explain {OUTAGE}" in then, "correction" in then) == (True, False)

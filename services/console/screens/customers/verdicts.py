@@ -42,7 +42,7 @@ def show_verdicts(request: StaffRequest, account: str, month: str = "", ticket: 
         account, booked = found.account, None
         if list_credits(found) and not as_of:  # billing knows only the present
             booked = request.unless_away(lambda: request.billing.read_all(LIST_CREDITS, account=account))
-        targets = {name for period in found.periods for name in period.figures.targets}
+        targets = {name for period in found.periods for one in period.outages for name in one.targets}
         worded = word_verdicts(found, read_names(request, targets), {one.credit: one for one in booked or ()})
     present = month_of(request.today)
     earliest = date.fromisoformat(f"{found.earliest_month}-01") if found else add_months(present, -24)

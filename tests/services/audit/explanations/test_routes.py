@@ -42,7 +42,7 @@ def test_a_script_gets_what_the_command_prints(topics):
             # on.
             differing = {name for name, value in answer["explanation"].items() if value != printed[name]}
             assert differing <= {"locations", "replay_notes", "target_periods"}
-            assert list(answer["explanation"]) == list(printed)
+            assert [*answer["explanation"], "billing"] == list(printed)
             assert (answer.explanation.credit.credit, answer.explanation.replay_agrees) == (credit, True)
         with pytest.raises(RequestRefused, match="Did you mean") as refusal:
             STATUS.call(GET_EXPLANATION, "S-1/uptime/2020-01")

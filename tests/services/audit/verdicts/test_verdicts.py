@@ -66,7 +66,7 @@ def test_the_dispute_about_two_hours_and_a_late_answer_is_settled_in_one_text():
         "No credit. November 2026 · S-1",
         "99.722%, with 2 h of downtime. The promise of 99.5% allows 3 h 36 min, so it was kept.",
         "Outage of app from 10 Nov 2026, 14:00 to 10 Nov 2026, 16:00 (2 h) All of it counts as downtime.",
-        "It has no credit of its own. That takes more than 1 day",
+        "It is too short for a credit of its own, which takes more than 1 day",
         "Ticket T-1, severity “down”, received 10 Nov 2026, 14:00 Promised response: 1 hour,",
         "So it was due 10 Nov 2026, 15:00. Answered 10 Nov 2026, 16:30, late by 1 h 30 min",
         "No credit, because the ticket’s terms pay none for late responses.",
@@ -228,7 +228,7 @@ def test_an_unanswered_ticket_awaits_the_close_and_a_raised_severity_names_its_o
 @pytest.mark.parametrize(
     ("booked", "sentence"),
     [
-        ({"status": "deducted", "invoices": ["R-7"]}, "It was deducted on R-7."),
+        ({"status": "deducted", "invoices": ["R-7"]}, "It was deducted on invoice or document R-7."),
         (
             {"status": "expired", "claim_until": "2026-12-30"},
             "not claim it in time. Last day to claim it: 30 Dec",
@@ -261,7 +261,7 @@ def test_of_many_outages_the_longest_are_shown():
 def test_an_unknown_or_ambiguous_id_and_an_impossible_period_are_refused():
     story = dispute()
     story.record(started("T-1", "A-2"))
-    with pytest.raises(NotFound, match="no account or subscription or ticket A-9"):
+    with pytest.raises(NotFound, match="no account, subscription or ticket A-9"):
         verdicts_of(story, "A-9")
     with pytest.raises(InvalidRequest, match="give its kind: subscription or ticket"):
         verdicts_of(story, "T-1")
