@@ -82,7 +82,7 @@ app.add_command(settle_items)
 def list_credits(subscription: str | None, as_json: bool, status: str | None = None) -> None:
     """List credits and how much of each is open.
 
-    A credit that was withdrawn before anybody acted on it is only in `garant credit ledger`.
+    A late response's credit that was withdrawn unused is only in `garant credit ledger`.
     """
     if subscription is None:
         rows: list[CreditResponse] = [*BILLING.read_all(LIST_CREDITS, status=status)]

@@ -11,7 +11,6 @@ from sqlalchemy import ColumnElement, Connection, Row, Select, Subquery, and_, c
 
 from garant.choices import CreditStatus
 from garant.errors import NotFound
-from garant.events.billing import GOODWILL
 from services.billing.credits.balances import CreditBalance, LedgerEntry, compute_balances
 from services.billing.credits.batch_lines import IS_OPEN
 from services.billing.credits.ledger import read_entries
@@ -31,6 +30,7 @@ from services.billing.tables import (
     credit_transfers,
     ledger_entries,
     releases,
+    sent_statements,
     write_offs,
 )
 from shared.database.long_lists import select_in
@@ -57,24 +57,34 @@ _was_only_withdrawn = select(
         func.sum(_own.amount) == 0,
     )
 ).where(_own.subscription == _entry.subscription, _own.credit == _entry.credit)
+_withdrawn_at = (
+    select(func.max(_own.booked_at))
+    .where(_own.subscription == _entry.subscription, _own.credit == _entry.credit)
+    .correlate(ledger_entries)
+)
 _actions = (
     select(claims).filter_by(subscription=_entry.subscription, credit=_entry.credit),
     select(releases).filter_by(subscription=_entry.subscription, credit=_entry.credit),
     select(credit_links).filter_by(credit=_entry.credit),
     select(batch_lines).filter_by(credit=_entry.credit).where(IS_OPEN),
+    select(sent_statements)
+    .filter_by(account=_entry.account)
+    .where(sent_statements.c.sent_at.between(_entry.booked_at, _withdrawn_at.scalar_subquery())),
     select(credit_transfers)
     .filter_by(subscription=_entry.subscription, credit=_entry.credit)
     .where(_transfer.written.is_not(None) | _transfer.unanswered.is_not(None)),
 )
-_was_acted_on = or_(_entry.cause == GOODWILL, *(one.exists() for one in _actions))
-_IS_LISTED = case((_was_only_withdrawn.scalar_subquery(), _was_acted_on), else_=true())
-"""The SQL criterion that lists show a credit. They leave it out if it fell to zero before anybody acted on
-it, as when a ticket is entered afterwards and its punctual response follows. Goodwill is an action by staff,
-so it is always listed."""
+_was_acted_on = or_(*(one.exists() for one in _actions))
+_IS_LISTED = case(
+    (_entry.cause != "response", true()), (_was_only_withdrawn.scalar_subquery(), _was_acted_on), else_=true()
+)
+"""The SQL criterion that lists show a credit. A ticket that is entered afterwards counts as late until its
+punctual response follows. So lists leave out a late response's credit that fell to zero before anybody acted
+on it."""
 
 
 def find_unlisted_credits(connection: Connection, subscriptions: Collection[str]) -> set[str]:
-    """Returns the ids of the subscriptions' credits that were withdrawn before anybody acted on them."""
+    """Returns the ids of the subscriptions' credits that lists leave out (see `_IS_LISTED`)."""
     unlisted = select(_entry.credit).where(_entry.revision == 1, ~_IS_LISTED)
     return {row.credit for row in select_in(connection, unlisted, _entry.subscription, subscriptions)}
 
@@ -92,7 +102,7 @@ def find_credits(
 
     `search` matches a part of the account id, the customer's name or the credit's id. `before` selects
     credits with a lower `number`, for paging. The local date `today` decides which unclaimed credits have
-    expired. A credit that was withdrawn before anybody acted on it is found only by its whole id.
+    expired. A credit that lists leave out (see `_IS_LISTED`) is found only by its whole id.
     """
     c = ledger_entries.c
     query = _FIRST_ENTRIES.where(or_(c.credit == search, _IS_LISTED) if search else _IS_LISTED)

@@ -29,6 +29,7 @@ _STATUS_WORDS = {
     "open": {"console": "Open", "portal": "Approved"},
     "deducted": {"console": "Deducted", "portal": "Deducted or paid out"},
     "paid": {"console": "Deducted", "portal": "Deducted or paid out"},
+    "withdrawn": {"console": "Withdrawn", "portal": "Withdrawn"},
     "overpaid": {"console": "deducted in excess", "portal": "Reduced"},
     "declined": {"console": "Declined", "portal": "Declined"},
 }
@@ -86,8 +87,7 @@ def check_booked(installation, expected):
     earned = {name: totals[name] for name in totals.keys() - expected.credits_for("goodwill")}
     assert {_name_in_story(credit): credit["total"] for credit in results.credits.values()} == earned
     booked = BILLING.get_all("/credits")
-    listed = sorted((name, totals[name]) for name in expected.listed)
-    assert sorted((_name_in_story(credit), credit["granted"]) for credit in booked) == listed
+    assert sorted((_name_in_story(credit), credit["granted"]) for credit in booked) == sorted(totals.items())
     held = {name for name, credit in expected.credits.items() if credit.status == "held"}
     assert {credit["credit"] for credit in booked if credit["held"]} == held
     for account, customer in CUSTOMERS.items():
@@ -319,7 +319,7 @@ def _assert_credit_rows(page, credits, site):
 
 def _check_console(installation, expected):
     console = installation.console()
-    _assert_credit_rows(console.open_page("/credits"), expected.listed, "console")
+    _assert_credit_rows(console.open_page("/credits"), expected.credits, "console")
     is_any_held = any(credit.status == "held" for credit in expected.credits.values())
     assert bool(_rows(console.open_page("/today"), "credits")) == is_any_held
     invoices = _rows(console.open_page("/invoices"), "invoice")

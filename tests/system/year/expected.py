@@ -100,13 +100,8 @@ class Expected:
             approved = sum(credit.total for credit in credits if credit.status in _APPROVED)
             deductions[starts_on] = min(max(approved - sum(deductions.values()), 0), customer.price)
 
-    @property
-    def listed(self):
-        """The credits that lists show. Nobody acts on the story's withdrawn credits."""
-        return {name: credit for name, credit in self.credits.items() if credit.status != "withdrawn"}
-
     def credits_of(self, account):
-        return {name: credit for name, credit in self.listed.items() if name.startswith(f"{account}/")}
+        return {name: credit for name, credit in self.credits.items() if name.startswith(f"{account}/")}
 
     def credits_for(self, cause):
         """All credits for "uptime", for a late "response" or for "goodwill"."""
@@ -120,7 +115,7 @@ class Expected:
 
     def credit_for(self, account, month):
         """The uptime credit for the period that this month belongs to, or None."""
-        return self.listed.get(f"{account}/uptime/{_period_of(account, first_day(month)).name}")
+        return self.credits.get(f"{account}/uptime/{_period_of(account, first_day(month)).name}")
 
 
 def forecast_budget(installation, account):

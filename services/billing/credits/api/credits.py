@@ -48,8 +48,8 @@ def credit_routes(engine: Engine, clock: Clock, zone: str = "UTC", quiet_minutes
 
     @routes.get("/credits", responses=PAGED, response_model=list[BookedCreditResponse])
     def list_all(page: Annotated[CreditQuery, Query()], cut: CutPage) -> list[dict[str, Any]]:
-        """Lists the credits of all subscriptions, the newest first. A credit that was withdrawn before
-        anybody acted on it is listed only if `search` is its whole id."""
+        """Lists the credits of all subscriptions, the newest first. A late response's credit that was
+        withdrawn before anybody acted on it is listed only if `search` is its whole id."""
         today = local_date(clock(), zone)
         with read_transaction(engine) as connection:
             credits = find_credits(

@@ -49,8 +49,8 @@ def ledger_routes(
     @routes.get("/subscriptions/{subscription}/credits", response_model=list[CreditResponse])
     def credits(subscription: AnyId) -> list[dict[str, Any]]:
         """Lists a subscription's credits, each with the amounts that were granted, deducted by invoices and
-        settled by hand, and the amount that is still open. A credit that was withdrawn before anybody acted
-        on it is left out."""
+        settled by hand, and the amount that is still open. A late response's credit that was withdrawn before
+        anybody acted on it is left out."""
         return balances_of(subscription, only_listed=True)
 
     @routes.get(

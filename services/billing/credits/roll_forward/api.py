@@ -9,7 +9,7 @@ from fastapi import APIRouter, Query
 from sqlalchemy import Engine, select
 
 from garant.client.billing.roll_forward import ALL_FIGURES, ROLL_FORWARD_FIGURES, AnyFigure, RollForward
-from garant.client.status.previews import LIST_EXPECTED_CREDITS
+from garant.client.status.expected_credits import LIST_EXPECTED_CREDITS
 from garant.errors import InvalidRequest
 from garant.time import MINUTE
 from services.billing.credits.roll_forward.rows import RollForwardRow, sum_rows

@@ -1,20 +1,35 @@
-"""Lists leave out a credit that was withdrawn before anybody acted on it, and name the others' invoices."""
+"""Lists leave out a late response's credit that was withdrawn unused, and name the others' invoices."""
+
+from datetime import date
+from functools import partial
 
 import pytest
+from sqlalchemy import insert
 
 from garant.events.codec import decode_emitted_event
 from garant.money import parse_amount
 from services.billing.credits.limits import CreditLimits
 from services.billing.credits.links import create_link
-from tests.services.billing.kit.basics import ON_BOTH, credit
+from services.billing.tables import sent_statements
+from shared.database import write_transaction
+from tests.services.billing.kit import basics
+from tests.services.billing.kit.basics import ON_BOTH
 from tests.services.billing.kit.capped_credits import capped_terms
 from tests.services.billing.kit.missed_months import consume
 from tests.services.sla.kit.other_terms import run_november
 from tests.services.sla.kit.story import instant
 from tests.services.sla.kit.support_story import answered, opened
 
-CREDIT = "S-1/uptime/2025-11"
+DUE = "2025-11-03T09:00:00.000Z"
+CREDIT = f"S-1/response/{DUE}"
+credit = partial(basics.credit, cause="response", period=DUE)
 LOW = CreditLimits(parse_amount("1.00"), parse_amount("1000.00"), "Europe/Zurich")
+
+
+def send_statement(billing):
+    with write_transaction(billing.engine) as connection:
+        sent = {"account": "A-1", "month": date(2025, 11, 1), "sent_at": billing.clock()}
+        connection.execute(insert(sent_statements).values(sent))
 
 
 def listed(http):
@@ -40,7 +55,9 @@ def test_a_punctual_ticket_that_is_entered_afterwards_leaves_its_credit_only_in_
 
 
 @ON_BOTH
-@pytest.mark.parametrize("action", ["deduct", "void", "settle", "decline", "release", "claim", "link"])
+@pytest.mark.parametrize(
+    "action", ["deduct", "void", "settle", "decline", "release", "claim", "link", "send"]
+)
 def test_a_withdrawn_credit_stays_listed_if_somebody_acted_on_it(billing, http, action):
     billing.start(term="month", starts_on="2025-11-01")
     conditions = {"claim": {"until": None}} if action == "claim" else {}
@@ -49,15 +66,25 @@ def test_a_withdrawn_credit_stays_listed_if_somebody_acted_on_it(billing, http, 
         "deduct": lambda: billing.issue("2025-11-01"),
         "void": lambda: billing.void(billing.issue("2025-11-01")[0].number),
         "settle": lambda: billing.settle(CREDIT, "5.00"),
-        "decline": billing.decline,
-        "release": billing.release,
+        "decline": lambda: billing.decline(CREDIT),
+        "release": lambda: billing.release(CREDIT),
+        "send": lambda: send_statement(billing),
         "claim": lambda: billing.claim(CREDIT),
         "link": lambda: create_link(billing.engine, CREDIT, billing.clock),
     }[action]()
     billing.book(credit("-5.00", total="0.00", revision=2))
-    billing.book(credit("2.00", period="2025-12"))
-    billing.book(credit("-2.00", period="2025-12", total="0.00", revision=2))
+    billing.clock.now += 1_000
+    billing.book(credit("2.00", period="2025-11-04T09:00:00.000Z"))
+    billing.book(credit("-2.00", period="2025-11-04T09:00:00.000Z", total="0.00", revision=2))
     assert listed(http) == [CREDIT]
+
+
+@ON_BOTH
+def test_a_credit_for_downtime_stays_listed_when_a_correction_takes_it_back(billing, http):
+    billing.start()
+    billing.book(basics.credit("5.00"))
+    billing.book(basics.credit("-5.00", total="0.00", revision=2))
+    assert listed(http) == [basics.CREDIT]
 
 
 @ON_BOTH

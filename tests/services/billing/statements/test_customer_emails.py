@@ -205,9 +205,10 @@ async def test_a_credit_that_is_taken_back_in_its_quiet_period_is_never_told(pos
 
 async def test_the_withdrawal_of_a_credit_that_was_never_told_or_used_is_no_news(post, billing):
     post.close_november()
-    billing.book(credit("5.00", period="2026-12"))
+    late = {"cause": "response", "period": "2026-12-01T05:00:00.000Z"}
+    billing.book(credit("5.00", **late))
     post.switch(credits=True)
-    billing.book(credit("-5.00", total="0.00", revision=2, period="2026-12"))
+    billing.book(credit("-5.00", total="0.00", revision=2, **late))
     assert not await post.send()
 
 

@@ -84,7 +84,7 @@ def test_today_leads_from_a_credit_for_a_mistyped_target_to_its_correction(page,
     }
     ids = {"account": account, "subscription": account, "targets": [account, "shpo"]}
     BILLING.post("/subscriptions", sold | ids)
-    (held,) = eventually(lambda: BILLING.get("/credits", account=account, status="held"))
+    eventually(lambda: BILLING.get("/credits", account=account, status="held"))
     page.reload()
     page.locator("li", has_text=f"{account} · Gaps in monitoring").get_by_role("link").click()
     expect(page.get_by_role("heading", name="shpo No such target")).to_be_visible()
@@ -92,8 +92,7 @@ def test_today_leads_from_a_credit_for_a_mistyped_target_to_its_correction(page,
     page.get_by_role("link", name="Change the subscription").click()
     page.get_by_role("button", name="shpo").click()
     page.get_by_role("button", name="Save").click()
-    eventually(lambda: BILLING.get(f"/credits/{held['credit']}")["granted"] == "0.00")
-    assert BILLING.get("/credits", account=account) == []
+    eventually(lambda: [one["granted"] for one in BILLING.get("/credits", account=account)] == ["0.00"])
 
 
 def test_a_shorter_outage_with_the_same_credit_is_shown_with_both_lengths(
