@@ -4,7 +4,7 @@ import json
 from collections.abc import Iterator
 from datetime import datetime
 from itertools import chain, islice
-from typing import Any
+from typing import Any, get_args
 
 import click
 
@@ -12,14 +12,12 @@ from cli.terminal.output import one_line
 from cli.terminal.typed_values import DAY_OR_INSTANT
 from garant.client import STATUS, ServiceAway
 from garant.client.reading import read
-from garant.client.status.events import LIST_EVENTS, ListedEvent
+from garant.client.status.events import LIST_EVENTS, ListedEvent, SubjectKind
 from garant.client.tokens import TokenMissing
 from garant.time import SECOND
 from shared import calendar
 from shared.figures.event_wording import word_event
 from shared.figures.names import Names
-
-_KINDS = "account", "subscription", "target", "ticket"
 
 
 @click.command()
@@ -44,7 +42,7 @@ def events(count: int | None, as_json: bool, **selected: Any) -> None:
     PARTITION/OFFSET, and its results add an index. --from and --to select what was recorded in that time, and
     what was recorded at another time about it.
     """
-    named = {kind: name for kind in _KINDS if (name := selected.pop(kind)) is not None}
+    named = {kind: name for kind in get_args(SubjectKind) if (name := selected.pop(kind)) is not None}
     if len(named) != 1:
         raise click.UsageError("Give exactly one of --account, --subscription, --target and --ticket.")
     zone, found = _read_events(named, newest_first=count is not None, **selected)

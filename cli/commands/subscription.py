@@ -43,7 +43,7 @@ from garant.client.billing.subscriptions import (
     CancellationPreview,
     SubscriptionResponse,
 )
-from garant.client.status.previews import fetch_expected_total
+from garant.client.status.expected_credits import fetch_expected_total
 from garant.money import format_amount
 from shared.clock import wall_clock
 from shared.targets.default_target import needs_target

@@ -1,11 +1,14 @@
-"""The history of an account, a subscription, a target or a ticket, from the status service's `GET
-/events`."""
+"""The status service's endpoints for the history of an account, a subscription, a target or a ticket, and for
+what has just changed, so that open pages can reload."""
 
 from typing import Any, Literal
 
 from garant.client.answer import Answer, Field
 from garant.client.endpoint import Endpoint
 from garant.client.fields import Time
+
+SubjectKind = Literal["account", "subscription", "target", "ticket"]
+"""What a history can be listed for."""
 
 
 class ListedEvent(Answer):
@@ -40,3 +43,13 @@ LIST_EVENTS = Endpoint("GET", "/events", EventPage)
 def name_cursor(event: ListedEvent) -> str:
     """The value of the parameter `after` that continues a list after `event`."""
     return f"{event.recorded_at}/{event.position}"
+
+
+class Changes(Answer):
+    """The subjects that have changed, such as "tickets"."""
+
+    subjects: list[str]
+    cursor: str
+
+
+GET_CHANGES = Endpoint("GET", "/changes", Changes)

@@ -1,37 +1,9 @@
-"""The status service's endpoints for credits that are not granted: those that are earned so far, and those
-that a change would cause. A preview publishes nothing, and answers with a struct of `shared.previews`."""
+"""Previews, which publish nothing. Their answers are the structs of `shared.previews`, as JSON."""
 
-from __future__ import annotations
-
-from contextlib import suppress
 from typing import Any
 
-from garant.client import RequestRefused, ServiceClient
-from garant.client.answer import Answer
 from garant.client.endpoint import Endpoint
-from garant.client.fields import Money
 
-
-class ExpectedCredit(Answer):
-    account: str
-    subscription: str
-    credit: str
-    period: str
-    currency: str
-    amount: Money
-
-
-LIST_EXPECTED_CREDITS = Endpoint("GET", "/expected-credits", list[ExpectedCredit])
 PREVIEW_CREDITS = Endpoint("POST", "/previews/credits", dict[str, Any])
 PREVIEW_OUTAGE_IMPORT = Endpoint("POST", "/previews/outage-import", dict[str, Any])
 COMPARE_TERMS = Endpoint("POST", "/previews/what-if", dict[str, Any])
-
-
-def fetch_expected_total(status: ServiceClient, subscription: str) -> int:
-    """Returns the total of the credits that a subscription has earned but that are not granted yet, in
-    hundredths of the currency's unit. Returns 0 if the request to the status service fails."""
-    with suppress(RequestRefused):
-        return sum(
-            one.amount for one in status.call(LIST_EXPECTED_CREDITS) if one.subscription == subscription
-        )
-    return 0

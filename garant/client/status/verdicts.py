@@ -54,6 +54,7 @@ class EarnedCredit(Figures):
     it."""
 
     credit: str
+    month: str = Field(description="The month in which the credit counts, as in the report")
     currency: str
     total: Money
     earned: Money = Field(description="The amount before the minimum and the caps")
@@ -62,11 +63,13 @@ class EarnedCredit(Figures):
     used_by: dict[str, Money] = Field(description="The earlier credits that use the cap")
 
 
-class Discount(Figures):
-    """A part of an outage that does not count as downtime."""
+class OutagePart(Figures):
+    """A part of an outage that does not count as downtime, or that a correction has added."""
 
     reason: Discounting
     ms: int
+    starts_at: Time
+    ends_at: Time = Field(description="The end of the part, which may have gaps")
     rule_ms: int = Field(default=0, description="The terms' shortest outage, or the step that they round to")
     text: str = Field(default="", description="The reason for a correction, or the cause of an exclusion")
     author: str = ""
@@ -80,12 +83,16 @@ class OutageVerdict(Figures):
     is_ongoing: bool
     targets: list[str]
     counted_ms: int = Field(description="The part that counts against the period's uptime")
-    in_maintenance_ms: int = Field(
-        description="The part of `counted_ms` in a maintenance that is not excluded"
+    over_limit_ms: int = Field(description="The part of `counted_ms` in maintenance beyond the terms' limit")
+    without_notice_ms: int = Field(
+        description="The part in maintenance that lacked the notice to be excluded"
     )
-    discounts: list[Discount]
+    notice_hours: int | None = Field(description="That notice, or null if the terms exclude no maintenance")
+    discounts: list[OutagePart] = Field(description="The parts that do not count")
+    additions: list[OutagePart] = Field(description="The parts that corrections or imports state, not probes")
     longer_than_ms: int | None = Field(description="From which length an outage earns a credit of its own")
-    credits: list[EarnedCredit] = Field(description="The outage's own credits")
+    reason: Literal["earned", "short", "lasts", "no_fee"] = Field(description="Why it has one, or has none")
+    credits: list[EarnedCredit]
 
 
 class UnmeasuredTime(Figures):
@@ -111,6 +118,7 @@ class TicketVerdict(Figures):
     reason: TicketReason
     promised: str | None = Field(description='The time for a response as the terms write it, such as "4h"')
     counted_from: Time = Field(description="When that time began to run")
+    withdrawn_at: Time | None
     around_the_clock: bool = Field(description="Whether all hours count, not only the support hours")
     late_by_ms: int = Field(description="How late the response was; 0 while there is none")
     every_ms: int = Field(description="The length of delay for which the terms pay each time, or 0")
@@ -129,6 +137,7 @@ class Verdicts(Figures):
     )
     periods: list[PeriodVerdict]
     tickets: list[TicketVerdict]
+    withdrawn_credits: list[str] = Field(description="The credits that were granted for them, and are now 0")
 
 
 GET_VERDICTS = Endpoint("GET", "/verdicts/{name}", Verdicts)

@@ -2,7 +2,7 @@
 
 from fastapi import APIRouter
 
-from garant.client.status.changes import Changes
+from garant.client.status.events import Changes
 from services.audit.changes.recent_changes import RecentChanges
 
 

@@ -9,7 +9,7 @@ from contextlib import suppress
 
 import msgspec
 
-from garant.client.status.changes import Changes
+from garant.client.status.events import Changes
 from garant.errors import Unavailable
 from shared import topics
 from shared.clock import Clock

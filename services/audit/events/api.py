@@ -1,19 +1,18 @@
 """The route that lists the history of an account, a subscription, a target or a ticket."""
 
 from itertools import islice
-from typing import Annotated
+from typing import Annotated, get_args
 
 from fastapi import APIRouter, Query
 from pydantic import Field
 
-from garant.client.status.events import EventPage, name_cursor
+from garant.client.status.events import EventPage, SubjectKind, name_cursor
 from garant.errors import InvalidRequest
-from services.audit.events.event_list import Kind, Selection, list_events
+from services.audit.events.event_list import Selection, list_events
 from services.audit.replay.replica import JournalReplica
 from shared.web.api import AnyId, Text
 from shared.web.paging import PAGED, CutPage, PageById
 
-_KINDS: tuple[Kind, ...] = "account", "subscription", "target", "ticket"
 _TIMES = (
     "An instant, a local date or a month. An event is listed if it was recorded then, or is about that time"
 )
@@ -38,7 +37,7 @@ def event_routes(replica: JournalReplica) -> APIRouter:
     @routes.get("/events", responses=PAGED)
     def show_events(query: Annotated[EventQuery, Query()], cut: CutPage) -> EventPage:
         """The inputs and results that concern one account, subscription, target or ticket, in order."""
-        named = [(kind, name) for kind in _KINDS if (name := getattr(query, kind)) is not None]
+        named = [(kind, name) for kind in get_args(SubjectKind) if (name := getattr(query, kind)) is not None]
         if len(named) != 1:
             raise InvalidRequest("name exactly one account, subscription, target or ticket")
         selection = Selection(

@@ -6,29 +6,24 @@ customer had it. Results belong to customers, so a target's history has only inp
 
 from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import suppress
-from datetime import date, timedelta
 from functools import partial
 from heapq import merge
 from operator import itemgetter
-from typing import Any, Literal, NamedTuple, get_args
+from typing import Any, NamedTuple, get_args
 
 from msgspec import json
 
 from garant import events
-from garant.client.status.events import ListedEvent
+from garant.client.status.events import ListedEvent, SubjectKind
 from garant.errors import InvalidRequest, NotFound
-from garant.time import parse_instant
+from services.audit.events.event_times import EventTimes, Fields, Spans, read_span
 from services.audit.replay.replica import AccountIds, JournalReplica
 from services.sla.checkpoints.event_index import INPUT, TERMS, IndexedEvent, decode_indexed
 from services.sla.late_facts.service_times import extend_times
 from services.sla.projections.engine.history import History
-from services.sla.projections.measures.timeline import NEVER
-from shared.calendar import day_start
-from shared.terms.credit_periods import period_dates, split_credit_id
+from services.sla.projections.measures.timeline import NEVER, Timeline
+from shared.terms.credit_periods import split_credit_id
 
-type Kind = Literal["account", "subscription", "target", "ticket"]
-type Fields = dict[str, Any]
 type _Test = Callable[[IndexedEvent, Fields], bool]
 type _Place = tuple[int, ...]
 """An event's place in a list: the time of recording, the partition, the offset and the index."""
@@ -39,7 +34,8 @@ _TYPES = [
     for one in get_args(events.Event | events.EmittedEvent)
     if not issubclass(one, _UNLISTED | events.ClockAdvanced | events.RulesCorrected)
 ]
-_TIME_FIELDS = "month", "period", "effective_on", "starts_on", "ends_on", "at", "received_at", "due_at"
+_DEEPEST = 20
+"""From this depth on, a record's values are given as JSON text. Other programs may nest them without end."""
 _ADVICE = {
     "account": "`garant customer list` has the accounts",
     "subscription": "`garant subscription list` has their ids",
@@ -53,7 +49,7 @@ class Selection(NamedTuple):
     time in that range. Both are an instant, a local date or a month. Each of `types` is a part of a type's
     name, in any case. `after` is from `name_cursor`."""
 
-    kind: Kind
+    kind: SubjectKind
     name: str
     first: str | None = None
     last: str | None = None
@@ -67,6 +63,7 @@ class _Stream(NamedTuple):
 
     partition: int
     items: list[bytes]
+    times: EventTimes
     concerns: _Test = lambda *_: True
 
 
@@ -81,20 +78,20 @@ def list_events(replica: JournalReplica, selection: Selection) -> tuple[str, Ite
             raise NotFound(f"the journal knows no {selection.kind} {selection.name}; {advice}")
         zone = histories[streams[0].partition].terms.zone
     try:
-        since = _read_span(selection.first, zone)[0] if selection.first else -NEVER
-        until = _read_span(selection.last, zone)[1] if selection.last else NEVER
-    except ValueError, OverflowError:
+        since = read_span(selection.first, zone)[0] if selection.first else -NEVER
+        until = read_span(selection.last, zone)[1] if selection.last else NEVER
+    except ValueError:
         raise InvalidRequest("write a time like 2027-01-31T14:00:00Z, 2027-01-31 or 2027-01") from None
     if until <= since:
         raise InvalidRequest("the range of times ends before it begins; swap its ends")
 
-    def is_selected(one: IndexedEvent, fields: Fields) -> bool:
+    def is_selected(stream: _Stream, one: IndexedEvent, fields: Fields) -> bool:
         is_rejected = one.rejection is not None and events.EventRejected.__name__ in types
         if types and not is_rejected and str(fields.get("type")) not in types:
             return False
-        return _is_within(one, fields, [(since, until)], zone)
+        return stream.concerns(one, fields) and stream.times.is_within([(since, until)], one, fields)
 
-    read = (_read(one, selection, is_selected) for one in streams)
+    read = (_read(one, selection, partial(is_selected, one)) for one in streams)
     return zone, map(itemgetter(1), merge(*read, key=itemgetter(0), reverse=selection.newest_first))
 
 
@@ -106,44 +103,52 @@ def _match_types(parts: tuple[str, ...]) -> set[str]:
 
 
 def _find_streams(
-    replica: JournalReplica, histories: list[History], kind: Kind, name: str
+    replica: JournalReplica, histories: list[History], kind: SubjectKind, name: str
 ) -> Iterator[_Stream]:
+    def read(history: History, filed: str, concerns: _Test = lambda *_: True) -> _Stream:
+        items = replica.read_events(history.partition, [filed])[filed]
+        return _Stream(history.partition, items, EventTimes(history.terms.zone), concerns)
+
     if kind == "target":  # every partition has all events of all targets
         for history in histories[:1]:
-            (items,) = replica.read_events(history.partition, [f"target/{name}"]).values()
-            yield _Stream(history.partition, items)
+            yield from _read_targets(replica, history, {name: [(-NEVER, NEVER)]})
         return
-    account = name if kind == "account" else replica.find_account(kind, name)
-    if account is None:
+    if kind == "ticket":
+        yield from (read(history, f"ticket/{name}") for history in histories)
+    if (account := name if kind == "account" else replica.find_account(kind, name)) is None:
         return
     owned = replica.ids_of(account)  # empty if all of the account's events were rejected
-    for history in (one for one in histories if one.partition in owned or not owned):
-        (items,) = replica.read_events(history.partition, [f"account/{account}"]).values()
-        yield _Stream(history.partition, items, _concerning(history, owned, kind, name))
+    histories = [one for one in histories if one.partition in owned or not owned]
+    yield from (read(one, f"account/{account}", _concerning(one, owned, kind, name)) for one in histories)
     subscriptions = [
         history.subscriptions[one]
-        for history in histories
-        if history.partition in owned
+        for history in (histories if owned else ())
         for one in owned[history.partition].subscriptions
         if kind == "account" or (kind, one) == ("subscription", name)
     ]
     if subscriptions:
-        history = next(one for one in histories if one.partition in owned)
-        times, zone = extend_times({}, 0, subscriptions, history.terms), history.terms.zone
-        filed = replica.read_events(history.partition, [TERMS, *(f"target/{one}" for one in times)])
-        yield _Stream(history.partition, filed[TERMS])
-        for target, spans in times.items():
-            yield _Stream(
-                history.partition, filed[f"target/{target}"], partial(_is_within, spans=spans, zone=zone)
-            )
+        yield read(first := histories[0], TERMS)
+        yield from _read_targets(replica, first, extend_times({}, 0, subscriptions, first.terms))
 
 
-def _concerning(history: History, owned: Mapping[int, AccountIds], kind: Kind, name: str) -> _Test:
-    """Returns a test of whether an event of an account concerns its subscription or ticket `name`."""
+def _read_targets(replica: JournalReplica, history: History, wanted: dict[str, Spans]) -> Iterator[_Stream]:
+    """Yields the events of each target that concern the times at which it is `wanted`."""
+    filed = replica.read_events(history.partition, [f"target/{one}" for one in wanted])
+    for (target, spans), items in zip(wanted.items(), filed.values(), strict=True):
+        times = EventTimes(history.terms.zone, items, (history.targets.get(target) or Timeline()).changed_at)
+        yield _Stream(history.partition, items, times, partial(times.is_within, spans))
+
+
+def _concerning(history: History, owned: Mapping[int, AccountIds], kind: SubjectKind, name: str) -> _Test:
+    """Returns a test of whether an event of an account concerns its subscription or ticket `name`. A ticket's
+    rejected events are filed apart."""
     if kind == "account":
         return lambda *_: True
     if kind == "ticket":
-        return lambda _, fields: name in (fields.get("ticket"), fields.get("merged_into"), _ticket_of(fields))
+        return lambda one, fields: (
+            one.rejection is None
+            and name in (fields.get("ticket"), fields.get("merged_into"), _ticket_of(fields))
+        )
     own = owned[history.partition].tickets
     tickets = {one for one in own if history.tickets[one].subscription == name}
     return lambda _, fields: fields.get("subscription") == name or str(fields.get("ticket")) in tickets
@@ -151,33 +156,6 @@ def _concerning(history: History, owned: Mapping[int, AccountIds], kind: Kind, n
 
 def _ticket_of(credit: Fields) -> str | None:
     return split_credit_id(str(credit.get("credit")))[2] if credit.get("cause") == "response" else None
-
-
-def _is_within(one: IndexedEvent, fields: Fields, spans: list[tuple[int, int]], zone: str) -> bool:
-    """Whether the event was recorded in one of `spans`, or is about a time in one of them."""
-    if any(start <= one.recorded_at < end for start, end in spans):
-        return True
-    with suppress(ValueError, TypeError, OverflowError):  # a rejected event may have any values
-        begins, ends = _read_times(fields, zone)
-        return any(begins < end and start < ends for start, end in spans)
-    return False
-
-
-def _read_times(fields: Fields, zone: str) -> tuple[int, int]:
-    """Returns the start and the end (ms) of the time that an event is about. Raises ValueError without
-    one."""
-    for start, end in ("starts_at", "ends_at"), ("from", "until"):
-        if start in fields:
-            return parse_instant(fields[start]), parse_instant(fields.get(end, ""))
-    return _read_span(next(filter(None, map(fields.get, _TIME_FIELDS)), ""), zone)
-
-
-def _read_span(text: str, zone: str) -> tuple[int, int]:
-    """Returns the start and the end (ms) of an instant, a local date or a period. Raises ValueError."""
-    if "T" in text:
-        return (at := parse_instant(text)), at + 1
-    first, end = period_dates(text) or ((day := date.fromisoformat(text)), day + timedelta(days=1))
-    return day_start(first, zone), day_start(end, zone)
 
 
 def _read(stream: _Stream, selection: Selection, is_selected: _Test) -> Iterator[tuple[_Place, ListedEvent]]:
@@ -191,7 +169,7 @@ def _read(stream: _Stream, selection: Selection, is_selected: _Test) -> Iterator
         cut = find(items, after, key=lambda item: place(decode_indexed(item)))
         items = items[:cut] if selection.newest_first else items[cut:]
     for one in map(decode_indexed, reversed(items) if selection.newest_first else items):
-        if stream.concerns(one, fields := json.decode(one.data)) and is_selected(one, fields):
+        if is_selected(one, fields := json.decode(one.data)):
             yield place(one), _describe(stream.partition, one, fields)
 
 
@@ -211,5 +189,15 @@ def _describe(partition: int, one: IndexedEvent, fields: Fields) -> ListedEvent:
         reason=texts.get("reason") or texts.get("cause") or errors or None,
         rejection=one.rejection,
         source=f"{source.topic}/{source.partition}/{source.offset}" if source else None,
-        event=fields,
+        event=_flatten(fields, _DEEPEST)
+        if one.data.count(b"[") + one.data.count(b"{") > _DEEPEST
+        else fields,
     )
+
+
+def _flatten(value: Any, depth: int) -> Any:
+    if not depth:
+        return json.encode(value).decode()
+    if isinstance(value, dict):
+        return {name: _flatten(one, depth - 1) for name, one in value.items()}
+    return [_flatten(one, depth - 1) for one in value] if isinstance(value, list) else value

@@ -8,7 +8,7 @@ from typing import Any
 from fastapi import APIRouter
 from msgspec.structs import asdict
 
-from garant.client.status.previews import ExpectedCredit
+from garant.client.status.expected_credits import ExpectedCredit
 from garant.events import Credit, MonthClosed
 from garant.events.codec import encode_state, state_decoder
 from services.audit.figures.present_timelines import forecast_timeline

@@ -41,18 +41,17 @@ def show(request: StaffRequest, after: str = "") -> Response:
         form.refuse("ticket" if ticket else "target", "only_one")
     if first and last and last < first:
         form.refuse("to", "before_first_day")
-    lines = []
+    page = None
     if named and not form.errors:
         query: dict[str, Any] = {"from": first, "to": last, "type": _TYPES.get(filters.get("type", ""))}
         query |= named | {"after": after or None, "limit": _PAGE + 1, "newest_first": True}
         with ignore_refusal(404, 422):
-            lines = list_lines(
-                request, request.unless_away(lambda: request.status.call(LIST_EVENTS, **query))
-            )
+            page = request.unless_away(lambda: request.status.call(LIST_EVENTS, **query))
+    lines = list_lines(request, page)
     return request.render(
         "list.html",
         lines=lines[:_PAGE],
-        is_chosen=bool(named),
+        nothing="no_events" if page else "unknown" if named else "choose",
         types=name_choices(request.locale, "type", _TYPES),
         filters=urlencode(filters),
         more=lines[_PAGE:] and urlencode(filters | {"after": name_cursor(lines[_PAGE - 1].event)}),

@@ -12,7 +12,7 @@ import msgspec
 import structlog
 
 from garant.client import STATUS
-from garant.client.status.changes import GET_CHANGES
+from garant.client.status.events import GET_CHANGES
 from garant.errors import OperatorError
 
 log = structlog.get_logger()

@@ -16,7 +16,8 @@ from services.sla.projections.engine.history import History, note_source
 from shared.kafka.cloudevents import AUTHOR, PRODUCER
 
 TERMS = "terms"
-"""The name under which the terms are filed. The other names are "account/ID" and "target/ID"."""
+"""The name under which the terms are filed. The other names are "account/ID" and "target/ID". A
+rejected event may name the wrong account, so it is also filed under "ticket/ID"."""
 INPUT = -1
 """The `index` of an entry's own event, which comes before the events that the entry causes."""
 
@@ -41,9 +42,10 @@ class IndexedEvent(Struct, array_like=True, gc=False):
 class _Invalid(Struct):
     """What an event that cannot be decoded says about its subject."""
 
-    type: str = ""
+    type: object = None
     account: object = None
     target: object = None
+    ticket: object = None
 
 
 decode_indexed = msgspec.msgpack.Decoder(IndexedEvent).decode
@@ -74,13 +76,15 @@ class EventIndex:
         if (offset := self._history.position) <= self._position:
             return
         at = int(self._history.recorded_at)
-        if is_new and (name := _name_subject(entry.event if entry else _read_invalid(data))):
+        if is_new and (name := _name_subject(own := entry.event if entry else _read_invalid(data))):
             rejection = next((one.reason for one, _ in emitted if type(one) is EventRejected), None)
             # Entries of release 0.6.0 name no producer, but the origin of Garant's own events begins with it.
             producer = headers.get(PRODUCER) or headers.get(ORIGIN, "").partition("/")[0].partition(".")[0]
             sender = headers.get(AUTHOR), producer or None
             event = bytes(decode_entry(data).event)
-            self._file(name, IndexedEvent(at, offset, INPUT, event, source, *sender, rejection))
+            self._file(name, indexed := IndexedEvent(at, offset, INPUT, event, source, *sender, rejection))
+            if rejection is not None and isinstance(ticket := getattr(own, "ticket", None), str):
+                self._file(f"ticket/{ticket}", indexed)
         for index, (result, event) in enumerate(emitted):
             if not isinstance(result, EventRejected):
                 self._file(f"account/{result.account}", IndexedEvent(at, offset, index, event))
@@ -105,7 +109,7 @@ def _name_subject(event: object) -> str | None:
     for field in "account", "target":
         if isinstance(name := getattr(event, field, None), str) and type(event) is not TargetObserved:
             return f"{field}/{name}"
-    is_terms = isinstance(event, _Invalid) and event.type.startswith(TermsPublished.__name__)
+    is_terms = isinstance(event, _Invalid) and str(event.type).startswith(TermsPublished.__name__)
     return TERMS if is_terms or isinstance(event, TermsPublished) else None
 
 

@@ -174,3 +174,8 @@ def test_journal_and_activity_log_take_the_author_from_the_header(header, author
     assert (problem, encode_record(entry, 0, 0, []).headers.get("author")) == (None, author)
     [row] = find_published([record(author=header), record(ce_source=b"/garant/billing")])
     assert (row["author"], row["account"]) == (author, "A-1")
+
+
+def test_the_journal_keeps_the_producer_of_an_input():
+    entry, _ = read_entry(record(ce_source=b"/acme/crm"), SUBSCRIPTION_EVENTS)
+    assert encode_record(entry, 0, 0, []).headers["producer"] == "/acme/crm"

@@ -32,7 +32,7 @@ from garant.client.billing.subscriptions import (
     SubscriptionResponse,
 )
 from garant.client.endpoint import Endpoint
-from garant.client.status.previews import fetch_expected_total
+from garant.client.status.expected_credits import fetch_expected_total
 from garant.errors import OperatorError
 from garant.events import Event, SubscriptionCancelled
 from garant.events.codec import decode_event, encode

@@ -23,11 +23,12 @@ from shared.figures.late_wording import late_locale
 from shared.figures.names import Names
 from shared.kafka.blocking_reader import Record
 from tests.kit.effort import tries
+from tests.services.audit.kit.exclusions import excluded, withdrawn
 from tests.services.audit.kit.replicas import replica_of
 from tests.services.audit.kit.verdicts import TWO_HOURS, dispute
 from tests.services.sla.kit.random_histories import lines_of, record_all
 from tests.services.sla.kit.story import Story, changed, corrected, november, started, state
-from tests.services.sla.kit.support_story import answered, opened
+from tests.services.sla.kit.support_story import answered, logged, opened
 from tests.services.status.kit.served_routes import serve_status
 from tests.system.oracle.random_exclusions import exclusion_history
 from tests.system.oracle.random_plan_histories import plan_support_history
@@ -104,6 +105,34 @@ def test_times_select_what_was_recorded_then_or_is_about_then():
     assert types(story, "target", "app", first="2026-12") == ["DowntimeCorrected"]
     assert types(story, "target", "app", first="2026-11-02", last="2026-11-10T12:59:59Z") == []
     assert types(story, first="2026-11", last="2026-11", types=("month",)) == ["MonthClosed", "MonthClosed"]
+
+
+def test_a_range_has_the_state_that_lasted_into_it_and_the_withdrawal_of_what_it_has():
+    story = november(TWO_HOURS)
+    story.record(excluded(*TWO_HOURS))
+    story.at("2026-12-05 09:00").record(withdrawn("2026-12-05 09:00"))
+    within = {"first": "2026-11-10T13:30:00Z", "last": "2026-11-10T14:30:00Z"}
+    assert types(story, **within, types=("state", "exclu")) == [
+        "TargetStateChanged",
+        "DowntimeExcluded",
+        "ExclusionWithdrawn",
+    ]
+
+
+def test_a_ticket_has_the_rejected_events_that_name_it_under_any_account():
+    story = dispute()
+    story.record(answered("2026-11-10 14:30", account="A-9"), answered("2026-11-10 14:30", "T-9"))
+    story.record(logged(-5, "2026-11-10 14:30"), b'{"type":5,"account":"A-1"}')
+    assert types(story, "ticket", "T-1", types=("rejected",)) == ["FirstResponseSent", "WorkLogged"]
+    assert (types(story, "ticket", "T-9"), types(story)[-1]) == (["FirstResponseSent"], "5")
+
+
+def test_an_event_with_a_deeply_nested_extra_field_can_be_listed():
+    story, nested = november(), b"[" * 300 + b"]" * 300
+    story.record(encode(state("2026-12-01 00:00", "down"))[:-1] + b',"at2":{"x":1},"extra":%b}' % nested)
+    last = listed(story, "target", "app")[-1]
+    assert (last.rejection, sentence(last)) == (None, "app: Down from 1 Dec 2026, 00:00.")
+    assert json.loads(last.model_dump_json())["event"]["at2"] == {"x": 1}
 
 
 def test_a_repeated_entry_is_listed_once_and_a_rejected_one_says_why():

@@ -107,7 +107,8 @@ def test_the_timeline_pages_backwards_and_takes_one_subject(read, monkeypatch):
         ["0-5-2", "0-5-1"],
     ]
     assert "Corrected to “up”" in read("/timeline?target=app&from=2026-11-10&to=2026-11-10")
-    assert "No events found" in read("/timeline?ticket=T-9")
+    assert "no such customer, target or ticket" in read("/timeline?ticket=T-9")
+    assert "No events found" in read("/timeline?ticket=T-1&type=credits")
     assert "Choose only one" in read("/timeline?ticket=T-1&target=app", status=422)
 
 
@@ -115,5 +116,5 @@ def test_a_month_and_a_ticket_are_explained_in_each_language(read):
     assert all("100.000" in read("/customers/A-1/why?month=2026-11", one) for one in LANGUAGES)
     assert "removed by a correction. (<script>" in read("/customers/A-1/why?month=2026-11")
     assert "pay none for late responses" in read("/customers/A-1/why?ticket=T-1")
-    assert "Nothing was recorded" in read("/customers/A-9/why")
+    assert "nothing on this customer" in read("/customers/A-9/why")
     assert "Enter a time that has passed." in read("/customers/A-1/why?as_of=2030-01-01T00:00", status=422)

@@ -10,7 +10,7 @@ import pytest
 from structlog.testing import CapturingLogger
 
 from garant.client import ServiceAway
-from garant.client.status.changes import Changes
+from garant.client.status.events import Changes
 from services.console.staff import live_updates
 from services.console.staff.live_updates import LiveUpdates
 from tests.kit.waiting import until
