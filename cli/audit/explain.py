@@ -1,6 +1,7 @@
 """`garant explain`: explains a credit, or why a month or a ticket has earned none."""
 
 import time
+from typing import get_args
 
 import click
 
@@ -9,10 +10,10 @@ from cli.format1.locations import archive_option
 from cli.terminal.options import as_of_option
 from cli.terminal.typed_values import PERIOD
 from garant.errors import OperatorError
+from garant.events import CreditCause
+from garant.events.billing import GOODWILL
 from garant.time import SECOND, parse_instant
 from shared.terms.credit_periods import split_credit_id
-
-_CAUSES = "uptime", "outage", "response", "goodwill"
 
 
 @click.command()
@@ -55,7 +56,7 @@ def explain(
     if then is not None and then > time.time() * SECOND:
         raise click.BadParameter("it must be a time that has passed", param_hint="--as-of")
     subscription, cause, subject = split_credit_id(name)
-    if kind or cause not in _CAUSES:
+    if kind or cause not in (*get_args(CreditCause), GOODWILL):
         if archive:
             raise click.UsageError("--archive has probe results for a credit's id, like S-1/uptime/2026-10.")
         return print_verdicts(read_verdicts(name, month, kind, as_of, full_replay), then is not None, as_json)
@@ -75,6 +76,7 @@ def explain(
                 found = read_verdicts(subscription, subject, "subscription", as_of, full_replay)
         except OperatorError:
             raise unknown from None  # its message suggests similar ids
-        click.echo(f"No credit with the id {name} was granted. This is why:", err=True)
+        when = "was granted" if then is None else "had been granted by then"
+        click.echo(f"No credit with the id {name} {when}. This is what Garant knows:", err=True)
         print_verdicts(found, then is not None, as_json)
         raise SystemExit(1) from None

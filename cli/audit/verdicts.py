@@ -1,5 +1,6 @@
 """The part of `garant explain` that says why a month or a ticket has earned a credit, or why not."""
 
+import sys
 import textwrap
 from contextlib import suppress
 from typing import Any
@@ -44,11 +45,13 @@ def print_verdicts(found: Verdicts, is_past: bool, as_json: bool) -> None:
     if as_json:
         return print_json(found)
     names, booked = Names("en", found.zone, severities=found.severity_names), dict[str, CreditResponse]()
-    if list_credits(found) and not is_past:
-        with suppress(OperatorError):
+    if (list_credits(found) or found.withdrawn_credits) and not is_past:
+        try:
             billing = BILLING._replace(timeout_s=_BILLING_TIMEOUT_S)
             booked = {one.credit: one for one in billing.read_all(LIST_CREDITS, account=found.account)}
-    summary, sections = word_verdicts(found, names, booked)
+        except OperatorError:
+            click.echo("warning: billing could not be asked about invoices, holds and claims.", err=True)
+    summary, sections = word_verdicts(found, names, booked, sys.maxsize)
     ends = dict.fromkeys(found.months[:1] + found.months[-1:])
     about = [f"Account {found.account}", " to ".join(name_period(one, names.locale) for one in ends)]
     about += [f"as of {names.time(found.as_of)}"] * is_past

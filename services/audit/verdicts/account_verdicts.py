@@ -13,6 +13,7 @@ from services.audit.replay.replica import JournalReplica
 from services.audit.verdicts.periods import judge_period
 from services.audit.verdicts.tickets import judge_ticket
 from services.sla.projections.measures.availability import SubscriptionView
+from services.sla.projections.measures.credit_keys import granted_credits
 from services.sla.projections.measures.periods import month_name
 from services.sla.projections.measures.subscriptions import days_in_service
 from services.sla.runtime.journal import Journal
@@ -79,6 +80,19 @@ def read_verdicts(replica: JournalReplica, question: Question, now: int) -> Verd
                 is_own = kind == "account" or ticket.subscription == name
                 if (kind, id) == ("ticket", name) or (is_then and is_own):
                     tickets.append(judge_ticket(history, journal, id, now))
+        explained = {f"{one.figures.subscription}/uptime/{one.period}" for one in periods}
+        explained |= {f"{one.response.subscription}/response/{one.response.ticket}" for one in tickets}
+        withdrawn = [
+            credit
+            for history, ids in owned
+            for id in ids.subscriptions
+            for key, granted in granted_credits(
+                SubscriptionView(history.subscriptions[id], {}, history.terms)
+            )
+            if not granted.total
+            if (credit := f"{id}/{key.cause}/{key.name}") in explained
+            or (key.cause == "outage" and start <= key.at < end and name in (account, id))
+        ]
     return Verdicts(
         account=account,
         zone=zone,
@@ -86,6 +100,7 @@ def read_verdicts(replica: JournalReplica, question: Question, now: int) -> Verd
         months=[*map(month_name, months)],
         earliest_month=month_name(min(first_days)),
         severity_names=terms.on(local_date(now, zone)).terms.severities.pick("name", "en", "en"),
+        withdrawn_credits=withdrawn,
         periods=sorted(periods, key=lambda one: one.closes_at),
         tickets=sorted(tickets, key=lambda one: (one.response.received_at, one.response.ticket)),
     )

@@ -4,6 +4,7 @@ from garant.client.status.verdicts import EarnedCredit
 from garant.events import Credit
 from garant.money import parse_amount
 from services.audit.explanations.fee_and_cap import derive_cap
+from services.audit.figures.period_figures import month_of_credit
 from services.sla.projections.measures.availability import SubscriptionView
 from shared.figures.credit_calculation import earned_amount
 from shared.terms.credit_periods import is_credit_promised
@@ -18,6 +19,7 @@ def describe_earned(view: SubscriptionView, credit: Credit | None) -> EarnedCred
     minimum, cap = credit.calculation.get("minimum"), derive_cap(view, credit)
     return EarnedCredit(
         credit=credit.credit,
+        month=month_of_credit(credit, view.zone, view.subscription.ends_on),
         currency=credit.currency,
         total=credit.total,
         earned=earned,

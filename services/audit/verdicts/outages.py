@@ -4,13 +4,14 @@ An outage is any time that was ever found down, so that one which a correction h
 The projection's own availability decides what counts: this module only names the reasons.
 """
 
+from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from operator import attrgetter
 from typing import Any
 
 from msgspec.structs import replace
 
-from garant.client.status.verdicts import Discount, Discounting, OutageVerdict
+from garant.client.status.verdicts import Discounting, OutagePart, OutageVerdict
 from garant.events import DowntimeCorrected
 from garant.time import MINUTE
 from services.audit.explanations.recalculation import recalculate
@@ -24,13 +25,15 @@ from services.sla.projections.measures.availability import (
     Availability,
     Span,
     SubscriptionView,
+    availability_without_limit,
     target_periods,
 )
 from services.sla.projections.measures.credit_amounts import DownSpan, clip, subtract, total_ms
 from services.sla.projections.measures.credit_keys import outage_period
+from services.sla.projections.measures.maintenance import excluded_time
 from services.sla.projections.measures.spans import merge_overlaps
 from services.sla.projections.measures.timeline import Timeline, TimelineState, spans_between
-from services.sla.projections.promises.outages import terms_of_outage
+from services.sla.projections.promises.outages import find_outages, terms_of_outage
 
 _IN_MAINTENANCE = Availability.EXCLUDED_DOWN, Availability.EXCLUDED_FAILING
 
@@ -39,7 +42,7 @@ class _Parts:
     """Divides an outage among reasons. Time that one reason has taken is not offered to the next."""
 
     def __init__(self, outage: DownSpan) -> None:
-        self._outage, self.left, self.discounts = outage, [outage], list[Discount]()
+        self._outage, self.left, self.discounts = outage, [outage], list[OutagePart]()
 
     def take(self, spans: Sequence[DownSpan]) -> list[DownSpan]:
         taken = [part for span in overlapping(spans, *self._outage) for part in clip(self.left, *span)]
@@ -47,78 +50,139 @@ class _Parts:
         return taken
 
     def discount(self, reason: Discounting, spans: Sequence[DownSpan], **details: Any) -> None:
-        if ms := total_ms(self.take(spans)):
-            self.discounts.append(Discount(reason=reason, ms=ms, **details))
+        if taken := self.take(spans):
+            details |= {"ms": total_ms(taken), "starts_at": taken[0][0], "ends_at": taken[-1][1]}
+            self.discounts.append(OutagePart(reason=reason, **details))
 
 
-def judge_outages(
-    whole: SubscriptionView,
-    measured: Measurement,
-    bounds: DownSpan,
-    now: int,
-    ignored: Discounting | None,
-    read_corrections: Callable[[str], Iterable[DowntimeCorrected]],
-) -> Iterator[OutageVerdict]:
-    """Yields the outages that reach into a period's `bounds` up to `now` (ms). `measured` is of the
-    subscription `whole`, or of one of its targets. `ignored` says why none of that downtime counts, if that
-    is so."""
-    view, (start, end) = measured.view, (bounds[0], min(bounds[1], now))
-    served = target_periods(view, max(start, view.window_start), min(end, view.window_end))
-    timelines = {name: view.timeline(name) for *_, names in served for name in names}
-    down = {name: _down_spans(view, one, now) for name, one in timelines.items()}
-    found = {name: _down_spans(view, _without_denials(one), now) for name, one in timelines.items()}
-    counted, by_availability = (
-        _select(measured.findings.spans, DOWN_STATES),
-        _select(measured.spans, DOWN_STATES),
-    )
-    excused, in_maintenance = (
-        _select(measured.spans, EXCUSED_STATES),
-        _select(measured.spans, _IN_MAINTENANCE),
-    )
-    covered = merge_overlaps(
-        one for *span, names in served for name in names for one in clip(down[name], *span)
-    )
-    all_down = merge_overlaps(span for spans in down.values() for span in spans)
-    planned = merge_overlaps(span for one in timelines.values() for span in maintenance_spans(one))
-    exclusions = [one for line in timelines.values() for one in line.exclusions.values()]
-    corrections = [one for name in timelines for one in read_corrections(name) if one.state != "down"]
-    corrections.sort(key=attrgetter("at"))  # where two overlap, the later one decides
-    long_outages = findings_since(whole, start, now)[2].long_outages
+class PeriodOutages:
+    """The outages that reach into a period's `bounds` up to `now` (ms). `measured` is of the subscription
+    `whole`, or of one of its targets."""
 
-    for outage in overlapping(merge_overlaps(span for spans in found.values() for span in spans), start, end):
-        parts, terms = _Parts(outage), terms_of_outage(view, outage[0]).terms
-        parts.discount("other_period", subtract([outage], [bounds]))
-        if ignored:
-            parts.discount(ignored, counted)
-        counts, uptime = parts.take(counted), terms.uptime
-        if uptime is not None:
-            minimum_ms, step_ms = uptime.min_outage_minutes * MINUTE, uptime.step_minutes * MINUTE
-            is_short = total_ms(clip(overlapping(by_availability, *outage), *outage)) < minimum_ms
-            rule_ms = minimum_ms if is_short else step_ms
-            parts.discount("short" if is_short else "rounded", by_availability, rule_ms=rule_ms)
-        for one in (one for one in exclusions if one.applies_to(view.subscription.subscription)):
-            own = clip(overlapping(excused, *outage), one.starts_at, one.ends_at)
-            parts.discount("exclusion", own, text=one.cause, author=one.author)
-        parts.discount("maintenance", in_maintenance)
-        parts.discount("requests", covered)
-        parts.discount("not_covered", all_down)
-        for each in reversed(corrections) if parts.left else ():
-            parts.discount(
-                "correction", [(each.starts_at, each.ends_at)], text=each.reason, author=each.author
+    def __init__(
+        self,
+        whole: SubscriptionView,
+        measured: Measurement,
+        bounds: DownSpan,
+        now: int,
+        read_corrections: Callable[[str], Iterable[DowntimeCorrected]],
+    ) -> None:
+        view, start, end = measured.view, bounds[0], min(bounds[1], now)
+        self._whole, self._view, self._bounds, self._now = whole, view, bounds, now
+        served = target_periods(view, max(start, view.window_start), min(end, view.window_end))
+        timelines = {name: view.timeline(name) for *_, names in served for name in names}
+        down = {name: _down_spans(view, one, now) for name, one in timelines.items()}
+        self._found = {name: _down_spans(view, _without_denials(one), now) for name, one in timelines.items()}
+        self._outages = overlapping(_unite(self._found.values()), start, end)
+        self._counted = _select(measured.findings.spans, DOWN_STATES)
+        self._excused = _select(measured.spans, EXCUSED_STATES)
+        self._in_maintenance = _select(measured.spans, _IN_MAINTENANCE)
+        self._covered = _unite(clip(down[name], *span) for *span, names in served for name in names)
+        self._down = _unite(down.values())
+        self._within_notice = _select(availability_without_limit(view, start, end), _IN_MAINTENANCE)
+        self._without_notice = _unite(
+            subtract(
+                clip(overlapping(down[name], *span), *span),
+                excluded_time(line, *span, view.zone, view.terms_of),
             )
-        starts = (one[0][0] for one in long_outages if clip(one, *outage))
-        ids = (f"{view.subscription.subscription}/outage/{outage_period(at)}" for at in starts)
-        yield OutageVerdict(
-            starts_at=outage[0],
-            ends_at=outage[1],
-            is_ongoing=outage[1] >= now,
-            targets=[name for name, spans in found.items() if overlapping(spans, *outage)],
-            counted_ms=total_ms(counts),
-            in_maintenance_ms=sum(total_ms(clip(counts, *span)) for span in overlapping(planned, *outage)),
-            discounts=parts.discounts,
-            longer_than_ms=terms.outage.longer_than_ms if terms.outage and uptime else None,
-            credits=[*filter(None, (describe_earned(whole, recalculate(whole, id)) for id in ids))],
+            for name, line in timelines.items()
+            for span in clip(maintenance_spans(line), start, end)
         )
+        # The projection ends an outage at each correction or gap, so ours can have several of its pieces.
+        pieces = find_outages(measured.spans, now >= view.window_end)
+        self._pieces = self._by_outage((one, one.start, one.down_spans[-1][1]) for one in pieces)
+        long = findings_since(whole, start, now)[2].long_outages
+        self._long = self._by_outage((one[0][0], one[0][0], one[-1][1]) for one in long)
+        exclusions = (one for line in timelines.values() for one in line.exclusions.values())
+        exclusions = (one for one in exclusions if one.applies_to(view.subscription.subscription))
+        self._exclusions = self._by_outage((one, one.starts_at, one.ends_at) for one in exclusions)
+        self._probed = _unite(
+            _down_spans(view, replace(one, corrections=[]), now) for one in timelines.values()
+        )
+        corrections = (one for name in timelines for one in read_corrections(name))
+        in_order = sorted(corrections, key=attrgetter("at"))[::-1]  # where two overlap, the later one decides
+        self._corrections = self._by_outage((one, one.starts_at, one.ends_at) for one in in_order)
+
+    def _by_outage[T](self, items: Iterable[tuple[T, int, int]]) -> dict[DownSpan, list[T]]:
+        """Groups `items`, each with its start and end, by the outages that they overlap."""
+        grouped = defaultdict(list)
+        for item, start, end in items:
+            for outage in overlapping(self._outages, start, end):
+                grouped[outage].append(item)
+        return grouped
+
+    def judge(self, ignored: Discounting | None) -> Iterator[OutageVerdict]:
+        """Explains each outage. `ignored` says why none of the downtime counts, if that is so."""
+        view = self._view
+        for outage in self._outages:
+            parts, terms = _Parts(outage), terms_of_outage(view, outage[0]).terms
+            in_service = clip([outage], view.window_start, view.window_end)
+            parts.discount("other_period", subtract(in_service, [self._bounds]))
+            if ignored:
+                parts.discount(ignored, self._counted)
+            counted = parts.take(self._counted)
+            self._discount(parts, outage)
+            ids = (
+                f"{view.subscription.subscription}/outage/{outage_period(at)}" for at in self._long[outage]
+            )
+            credits = [
+                *filter(None, (describe_earned(self._whole, recalculate(self._whole, id)) for id in ids))
+            ]
+            lasts = outage[1] >= self._now or not all(one.ended for one in self._pieces[outage])
+            over_limit, late = (
+                sum(total_ms(clip(counted, *span)) for span in overlapping(spans, *outage))
+                for spans in (self._within_notice, self._without_notice)
+            )
+            rule = terms.uptime and terms.uptime.maintenance
+            yield OutageVerdict(
+                starts_at=outage[0],
+                ends_at=outage[1],
+                is_ongoing=outage[1] >= self._now,
+                targets=[name for name, spans in self._found.items() if overlapping(spans, *outage)],
+                counted_ms=total_ms(counted),
+                over_limit_ms=over_limit,
+                without_notice_ms=late,
+                notice_hours=rule.notice_hours if rule and rule.excluded else None,
+                discounts=parts.discounts,
+                additions=self._find_additions(outage),
+                longer_than_ms=terms.outage.longer_than_ms if terms.outage and terms.uptime else None,
+                reason="earned"
+                if credits
+                else "no_fee"
+                if self._long[outage]
+                else "lasts"
+                if lasts
+                else "short",
+                credits=credits,
+            )
+
+    def _find_additions(self, outage: DownSpan) -> list[OutagePart]:
+        parts = _Parts(outage)
+        parts.take(self._probed)
+        for one in (one for one in self._corrections[outage] if one.state == "down"):
+            parts.discount("correction", [(one.starts_at, one.ends_at)], text=one.reason, author=one.author)
+        return parts.discounts
+
+    def _discount(self, parts: _Parts, outage: DownSpan) -> None:
+        """Finds the reasons for the time of `outage` that does not count."""
+        for piece in self._pieces[outage]:
+            if uptime := terms_of_outage(self._view, piece.start).terms.uptime:
+                is_short = total_ms(piece.down_spans) < uptime.min_outage_minutes * MINUTE
+                rule_ms = (uptime.min_outage_minutes if is_short else uptime.step_minutes) * MINUTE
+                parts.discount("short" if is_short else "rounded", piece.down_spans, rule_ms=rule_ms)
+        for one in self._exclusions[outage]:
+            excused = clip(overlapping(self._excused, *outage), one.starts_at, one.ends_at)
+            parts.discount("exclusion", excused, text=one.cause, author=one.author)
+        parts.discount("maintenance", self._in_maintenance)
+        parts.discount("requests", self._covered)
+        parts.discount("not_covered", self._down)
+        for each in (one for one in self._corrections[outage] if one.state != "down"):
+            denied = clip(overlapping(self._found[each.target], *outage), each.starts_at, each.ends_at)
+            parts.discount("correction", denied, text=each.reason, author=each.author)
+
+
+def _unite(lists: Iterable[list[DownSpan]]) -> list[DownSpan]:
+    return merge_overlaps(span for spans in lists for span in spans)
 
 
 def _without_denials(timeline: Timeline) -> Timeline:

@@ -18,7 +18,7 @@ from services.audit.figures.month_uptime import measure_targets
 from services.audit.figures.present_timelines import PresentTimelines
 from services.audit.replay.replica import JournalReplica
 from services.audit.verdicts.earned_credit import describe_earned
-from services.audit.verdicts.outages import judge_outages
+from services.audit.verdicts.outages import PeriodOutages
 from services.sla.projections.engine.history import History
 from services.sla.projections.measures.availability import UNMEASURED_STATES, SubscriptionView
 from services.sla.projections.measures.credit_amounts import clip
@@ -63,7 +63,7 @@ def judge_period(
         ignored: Discounting | None = (
             "no_promise" if uptime is None else None if is_deciding else "other_target"
         )
-        outages += judge_outages(recorded, measured, bounds, now, ignored, read_corrections)
+        outages += PeriodOutages(recorded, measured, bounds, now, read_corrections).judge(ignored)
         unmeasured += clip((span[:2] for span in measured.spans if span[2] in UNMEASURED_STATES), *bounds)
     calculation = recalculated.calculation if recalculated else {}
     return PeriodVerdict(
@@ -95,6 +95,6 @@ def _find_reason(
         return "open"
     if uptime.met is not False:
         return "kept" if uptime.met else "unmeasured"
-    if elsewhere_ms:
-        return "outage_credits"
-    return "too_little" if fee_between(view.subscription, *period_days(view, last), "days") else "no_fee"
+    if not fee_between(view.subscription, *period_days(view, last), "days"):
+        return "no_fee"
+    return "outage_credits" if elsewhere_ms else "too_little"

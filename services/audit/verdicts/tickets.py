@@ -10,6 +10,8 @@ from services.audit.figures.ticket_journal import TicketJournal
 from services.audit.verdicts.earned_credit import describe_earned
 from services.sla.projections.engine.history import History
 from services.sla.projections.measures.availability import SubscriptionView
+from services.sla.projections.measures.timeline import NEVER
+from services.sla.projections.promises.deadlines import TicketHistory
 from services.sla.projections.promises.uptime import closes_at
 from shared.calendar import local_date, month_of
 
@@ -36,14 +38,18 @@ def judge_ticket(history: History, journal: TicketJournal, name: str, now: int) 
         recalculated = recalculate(view, f"{ticket.subscription}/response/{name}")
         credit = describe_earned(view, recalculated)
         calculation = recalculated.calculation if recalculated else {}
-        reason = "earned" if credit else _find_reason(view, name, rule, calculation.get("late_by_ms"), now)
+        reason = (
+            "earned" if credit else _find_reason(view, name, ticket, rule, calculation.get("late_by_ms"), now)
+        )
     if not credit and not journal.is_request(name, ticket):
         reason = "void" if ticket.void else "moved"
+    withdrawn_at = ticket.ending.withdrawn_at if ticket.ending else NEVER
     return TicketVerdict(
         response=response,
         reason=reason,
         promised=promised_time(ticket, history.terms) if terms else None,
         counted_from=ticket.basis.since if terms else ticket.received_at,
+        withdrawn_at=None if withdrawn_at == NEVER else withdrawn_at,
         around_the_clock=ticket.around_the_clock,
         late_by_ms=late_by_ms,
         every_ms=(rule.every_minutes or 0) * MINUTE if rule else 0,
@@ -53,13 +59,13 @@ def judge_ticket(history: History, journal: TicketJournal, name: str, now: int) 
 
 
 def _find_reason(
-    view: SubscriptionView, name: str, rule: LateCredit, paid_ms: int | None, now: int
+    view: SubscriptionView, name: str, ticket: TicketHistory, rule: LateCredit, paid_ms: int | None, now: int
 ) -> TicketReason:
     """Says why a missed deadline has earned nothing under terms that pay for delays. `paid_ms` is the delay
     for which a credit was calculated, if one was."""
     late = (view.subscription.late_tickets or {}).get(name)
     if late is None or not late.is_missed:
-        return "withdrawn"
+        return "in_time" if ticket.ending and ticket.ending.answered_at <= ticket.due_at else "withdrawn"
     if not late.is_answered and now < closes_at(view, month_of(local_date(late.due_at, view.zone))):
         return "unanswered"
     if paid_ms is None:

@@ -201,10 +201,10 @@ def test_a_month_and_a_credit_are_explained_as_the_journal_knew_them(
         publish(CREDITS, revision.data)
     before = "--as-of", "2026-11-19T23:59:59Z"
     today, then = (" ".join(explain("A-1", "10/2026", *more).stdout.split()) for more in ((), before))
-    assert today.startswith("Account A-1, October 2026: No credit.")
+    assert today.startswith("Account A-1, October 2026: No credit under the terms.")
     assert " ".join(explain("A-1", "2026-10", "--full-replay").stdout.split()) == today
     assert "removed by a correction. (our probes were wrong · olga)" in today
-    assert "as of 20 Nov 2026, 00:59:59: Credited: CHF 9.87." in then
+    assert "as of 20 Nov 2026, 00:59:59: Earned under the terms: CHF 9.87." in then
     assert (f"garant explain {OUTAGE}" in then, "correction" in then) == (True, False)
     documents = [json.loads(explain(OUTAGE, "--json", *more).stdout) for more in ((), before)]
     assert [(one["credit"]["total"], one["replay_agrees"]) for one in documents] == [

@@ -40,7 +40,7 @@ def show_verdicts(request: StaffRequest, account: str, month: str = "", ticket: 
             found = request.unless_away(lambda: request.status.call(GET_VERDICTS, ticket or account, **query))
     if found:
         account, booked = found.account, None
-        if list_credits(found) and not as_of:  # billing knows only the present
+        if (list_credits(found) or found.withdrawn_credits) and not as_of:  # billing knows only the present
             booked = request.unless_away(lambda: request.billing.read_all(LIST_CREDITS, account=account))
         targets = {name for period in found.periods for one in period.outages for name in one.targets}
         worded = word_verdicts(found, read_names(request, targets), {one.credit: one for one in booked or ()})

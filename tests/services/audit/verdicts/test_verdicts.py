@@ -63,10 +63,10 @@ def paying(**rule):
 def test_the_dispute_about_two_hours_and_a_late_answer_is_settled_in_one_text():
     text = text_of(verdicts_of(dispute()))
     for sentence in (
-        "No credit. November 2026 · S-1",
+        "No credit under the terms. November 2026 · S-1",
         "99.722%, with 2 h of downtime. The promise of 99.5% allows 3 h 36 min, so it was kept.",
         "Outage of app from 10 Nov 2026, 14:00 to 10 Nov 2026, 16:00 (2 h) All of it counts as downtime.",
-        "It is too short for a credit of its own, which takes more than 1 day",
+        "It has no credit of its own, which takes more than 1 day",
         "Ticket T-1, severity “down”, received 10 Nov 2026, 14:00 Promised response: 1 hour,",
         "So it was due 10 Nov 2026, 15:00. Answered 10 Nov 2026, 16:30, late by 1 h 30 min",
         "No credit, because the ticket’s terms pay none for late responses.",
@@ -129,8 +129,77 @@ def test_late_notice_and_unmeasured_time_are_named():
     story = run_november(promise(uptime(maintenance=EXCLUDING)), TWO_HOURS, before=[notice])
     story.record(state("2026-11-20 14:00", "unmeasured"), state("2026-11-20 15:00", "up"))
     text = text_of(verdicts_of(story))
-    assert "2 h of it counts despite announced maintenance" in text
+    assert "2 h in maintenance counts, because it was announced less than 48 h before." in text
     assert "Not measured from 20 Nov 2026, 14:00 to 20 Nov 2026, 15:00 (1 h)" in text
+
+
+def test_maintenance_that_counts_names_its_own_reason():
+    limited = t.Maintenance(True, 48, limit=t.MaintenanceLimit(1, "month"))
+    texts = [
+        text_of(
+            verdicts_of(
+                run_november(promise(uptime(maintenance=rule)), TWO_HOURS, before=[announced(*TWO_HOURS)])
+            )
+        )
+        for rule in (limited, t.Maintenance(False, 48))
+    ]
+    assert "1 h in maintenance counts, because the terms’ limit" in texts[0]
+    assert "2 h in maintenance counts, because the terms do not exclude" in texts[1]
+    story = run_targets(promise(uptime(maintenance=EXCLUDING)), announced(*TWO_HOURS), app=[], db=[TWO_HOURS])
+    assert "in maintenance" not in text_of(verdicts_of(story))
+
+
+def test_an_outage_says_why_it_has_no_credit_of_its_own():
+    def reasons(*arguments, **options):
+        return [
+            one.reason
+            for one in verdicts_of(run_november(t.BUILT_IN, *arguments, **options)).periods[0].outages
+        ]
+
+    assert (reasons(THIRTY_HOURS), reasons(THIRTY_HOURS, price="0.00")) == (["earned"], ["no_fee"])
+    assert reasons(THIRTY_HOURS, before=[corrected("2026-11-10 15:00", "2026-11-10 16:00", "up")]) == [
+        "short"
+    ]
+    story = run_targets(t.BUILT_IN, corrected("2026-10-30 22:00", "2026-11-01 02:00", "down"), app=[])
+    assert (parts(story), verdicts_of(story).periods[0].outages[0].reason) == (
+        [(120, {"not_covered": 1560})],
+        "short",
+    )
+
+
+def test_a_credit_that_two_months_show_is_in_the_total_of_one():
+    story = run_targets(t.BUILT_IN, until="2027-01-01", app=[("2026-11-30 04:00", "2026-12-01 10:00")])
+    assert text_of(verdicts_of(story)).startswith("Earned under the terms: CHF 196.77.")
+    december = text_of(verdicts_of(story, period="2026-12"))
+    assert december.startswith("No credit under the terms. The CHF 196.77 for the outage of 30 Nov 2026")
+    assert "04:00 counts in November 2026." in december
+
+
+def test_a_lengthened_and_a_removed_outage_name_the_correction_and_the_credit_that_was_paid():
+    story = november(TWO_HOURS)
+    close_month(story)
+    story.record(corrected("2026-11-10 14:00", "2026-11-10 19:00", "down", "2026-12-02 09:00"))
+    added = "3 h (10 Nov 2026, 16:00 – 10 Nov 2026, 19:00) of it came from a correction"
+    assert (added in text_of(verdicts_of(story)), verdicts_of(story).withdrawn_credits) == (True, [])
+    story.record(corrected("2026-11-10 16:00", "2026-11-10 19:00", "up", "2026-12-03 09:00"))
+    paid = {"status": "open", "open": "-3.29", "currency": "CHF", "invoices": ["R-7"]}
+    text = text_of(verdicts_of(story), booked={"S-1/uptime/2026-11": read(CreditResponse, paid)})
+    assert "3 h (10 Nov 2026, 16:00 – 10 Nov 2026, 19:00) removed by a correction." in text
+    assert "was granted, and later fell to zero It was deducted on invoice or document R-7." in text
+
+
+def test_a_ticket_that_is_entered_afterwards_is_explained_without_contradiction_or_noise():
+    story = run_november(paying())
+    story.record(OPENED, withdrawn("2026-11-02 09:30"), replace(OPENED, ticket="T-2"))
+    story.record(answered("2026-11-02 09:30", "T-2"), severity("limited", "2026-11-02 09:40", "T-2"))
+    text = text_of(found := verdicts_of(story))
+    assert (len(found.withdrawn_credits), "fell to zero" in text, "passed without" in text) == (
+        2,
+        False,
+        False,
+    )
+    assert "recorded only after the deadline" in text
+    assert "did not move the deadline, so the response counts under severity “down”." in text
 
 
 def test_where_targets_are_judged_alone_only_the_worst_one_counts():
@@ -162,7 +231,7 @@ def test_an_open_month_says_when_it_is_judged_and_shows_the_outage_that_lasts():
     story.at("2026-12-01 01:00").record(state("2026-12-01 00:30", "down"))
     found = verdicts_of(story, period=None)
     assert [(one.period, one.reason) for one in found.periods] == [("2026-11", "open"), ("2026-12", "open")]
-    assert text_of(found).startswith("No credit so far.")
+    assert text_of(found).startswith("No credit under the terms so far.")
     assert "judged when it closes, on 1 Dec 2026, 06:00" in text_of(found)
     assert "Outage of app since 1 Dec 2026, 00:30 (30 min so far)" in text_of(found)
 
@@ -233,6 +302,7 @@ def test_an_unanswered_ticket_awaits_the_close_and_a_raised_severity_names_its_o
             {"status": "expired", "claim_until": "2026-12-30"},
             "not claim it in time. Last day to claim it: 30 Dec",
         ),
+        ({"status": "open", "open": "-2.00"}, "so CHF 2.00 is to be taken back."),
         ({"status": "held"}, "It is on hold until staff release it."),
         (
             {"status": "written-off", "declined": "8.33", "decline_reason": "Paid"},
@@ -242,7 +312,10 @@ def test_an_unanswered_ticket_awaits_the_close_and_a_raised_severity_names_its_o
 )
 def test_a_credit_says_what_billing_has_done_with_it(booked, sentence):
     found = verdicts_of(run_november(promise(), TWO_HOURS))
-    assert sentence in text_of(found, booked={"S-1/uptime/2026-11": read(CreditResponse, booked)})
+    assert sentence in text_of(
+        found,
+        booked={"S-1/uptime/2026-11": read(CreditResponse, {"open": "0.00", "currency": "CHF"} | booked)},
+    )
 
 
 def test_of_many_outages_the_longest_are_shown():
