@@ -20,20 +20,17 @@ from bench.throughput import alone
 from bench.workload import GARANT, target_name
 from cli.local.ports import HOST, free_port
 from garant.events import Event, SubscriptionStarted, TargetsObserved, TargetStateChanged
-from garant.events.codec import encode, encode_entry, encode_state
+from garant.events.codec import encode, encode_entry
 from garant.money import Amount
 from garant.terms import BUILT_IN
 from garant.time import DAY, Instant
-from services.sla.projections.engine.history import STATE_VERSION, History
-from services.sla.projections.engine.sla_projection import SlaProjection
-from services.sla.runtime.sla_snapshots import Snapshot
-from services.sla.runtime.state_store import StateStore
+from services.sla.checkpoints.writer import update_checkpoints
 from shared.calendar import local_date
 from shared.kafka.cloudevents import event_headers
 from shared.kafka.publish import publish_events, send_record, service_broker
 from shared.kafka.topic_admin import ensure_topics
 from shared.settings import KafkaSettings
-from shared.topics import JOURNAL, SLA_STATE
+from shared.topics import JOURNAL
 
 _READY_S, _SETTLE_S, _REST_S = 600, 15, 30
 _TARGETS_A_RECORD = 1_000
@@ -41,7 +38,7 @@ _TOKEN = secrets.token_hex()
 
 
 def measure(settings: KafkaSettings, customers: int) -> dict[str, Any]:
-    """Starts the service on the SLA service's snapshots; memory in MB."""
+    """Starts the service on the SLA service's checkpoints; memory in MB."""
     ensure_topics(settings)
     alone(_write_history, settings, customers)
     port = free_port()
@@ -98,22 +95,19 @@ def _write_history(settings: KafkaSettings, customers: int) -> None:
         broker, journal = service_broker(settings, "bench"), settings.topic(JOURNAL)
         await broker.start()
         for partition in range(partitions):
-            projection = SlaProjection(History(partition=partition))
             sent: list[asyncio.Future[Any]] = []
             for at, event in _history(customers, range(partition, customers, partitions), now):
                 data = encode_entry(at, encode(event))
-                projection.apply(len(sent), data)
                 headers = event_headers(data, type_name="JournalEntry", source="/garant/bench", time_ms=at)
                 sent.append(
                     await send_record(broker, journal, data, key=None, headers=headers, partition=partition)
                 )
             await asyncio.gather(*sent)
-            store = StateStore(settings, SLA_STATE, STATE_VERSION, partition)
-            pieces = await store.write_compressed(broker, encode_state(Snapshot(projection.history)))
-            await store.write_manifest(broker, pieces, projection.history.position)
         await broker.stop()
 
     asyncio.run(write())
+    for partition in range(partitions):
+        update_checkpoints(settings, partition)
 
 
 def _metric(port: int, name: str) -> float:
