@@ -22,7 +22,9 @@ INPUT = -1
 """The `index` of an entry's own event, which comes before the events that the entry causes."""
 
 _UNPACKED_BYTES = 2 * 2**20
-_SHARDS = 32
+_SHARDS = 256
+"""A read unpacks one shard of each segment in memory, and a year can leave dozens. So the shards are
+small."""
 
 
 class IndexedEvent(Struct, array_like=True, gc=False):
