@@ -45,7 +45,6 @@ from services.billing.tables import (
     credit_outbox,
     credit_queue,
     credit_transfers,
-    email_switches,
     invoice_emails,
     metadata,
     outbox,
@@ -210,7 +209,8 @@ def copy_originals(file: Path, engine: Engine, copies: int) -> None:
     """Fills billing's empty tables with so many copies of what `write_originals` has written."""
     with closing(sqlite3.connect(file)) as originals, write_transaction(engine) as connection:
         driver: Any = connection.connection.driver_connection
-        connection.execute(delete(email_switches))  # a new database has them
+        for name in _NOT_COPIED:  # migrations have put rows into some of them
+            connection.execute(delete(metadata.tables[name]))
         for table in metadata.sorted_tables:
             if table.name in ("change_log", "hash_keys"):  # triggers fill the one, and a migration the other
                 continue

@@ -36,6 +36,7 @@ from services.audit.reports.past_reports import PastReports
 from services.audit.reports.report_store import ReportStore
 from services.audit.verdicts.api import verdict_routes
 from services.billing.api import build_api as build_billing
+from services.billing.credits.api.goodwill import goodwill_routes
 from services.billing.settings import BillingSettings
 from services.billing.statements.api import statement_routes
 from services.billing.statements.sources import Sources
@@ -45,14 +46,20 @@ from services.sla.runtime.journal import KafkaJournal
 from services.status.api import build_api as build_status
 from services.status.page.history.projection import PageProjection
 from services.status.page.subscribers.webhooks.addresses import AddressRules
+from services.status.registry.locations.api import location_routes
+from services.status.registry.locations.location_view import LocationViews
 from services.status.registry.targets.api import target_routes
 from services.status.registry.targets.latest_results import LatestResults
 from services.status.registry.targets.measuring import measuring_routes
 from services.status.registry.targets.target_view import TargetViews
 from services.status.registry.terms.api import terms_routes
+from services.status.registry.unconfirmed.api import unconfirmed_routes
+from services.status.registry.unconfirmed.disagreements import disagreement_routes
+from services.status.registry.unconfirmed.watch import MonitorWatch
 from services.status.runtime.event_publisher import EventPublisher
 from services.status.settings import DATABASE
 from shared.database import read_transaction, write_transaction
+from shared.locations.heard import HeardLocations
 from shared.settings import KafkaSettings
 from shared.topics import TOPIC_OF, UPTIME_CHANGES
 from shared.web.api import add_health, add_portal_routes, new_api
@@ -139,6 +146,7 @@ class Services:
         api = build_billing(engine, settings.rules, TOKEN, self.clock, list, list)
         statements = statement_routes(engine, settings.rules, sources, self.clock)
         api.include_router(statements)
+        api.include_router(goodwill_routes(engine, settings.limits, self.clock))
         add_portal_routes(api, statements)
         stack.enter_context(serve_api(api, "billing"))
         c = subscription_events.c
@@ -184,9 +192,16 @@ class Services:
             EventPublisher(kafka, clock),
         )
         views = TargetViews(projection, results, SILENT_AFTER)
+        locations = LocationViews(projection, HeardLocations(kafka, "bench"))
+        consumer: Any = SimpleNamespace(check_caught_up=lambda: None)  # `record` applies events at once
         of_accounts = account_routes(self.replica, clock), account_budget_routes(self.replica, clock)
         routes = (
             target_routes(projection, views, results, publisher, clock),
+            location_routes(projection, locations, views, results, publisher, "", clock),
+            disagreement_routes(engine, projection, clock),
+            unconfirmed_routes(
+                consumer, self.replica, MonitorWatch(engine, projection, results, clock), clock
+            ),
             terms_routes(engine, projection, publisher, PeerClient(SUPPORT.url, lambda: TOKEN, ""), clock),
             measuring_routes(projection, views, clock),
             report_routes(self.report, PastReports(KafkaJournal(kafka), self.replica), clock),
