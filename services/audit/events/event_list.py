@@ -120,23 +120,39 @@ def _find_streams(
     owned = replica.ids_of(account)  # empty if all of the account's events were rejected
     histories = [one for one in histories if one.partition in owned or not owned]
     yield from (read(one, f"account/{account}", _concerning(one, owned, kind, name)) for one in histories)
-    subscriptions = [
-        history.subscriptions[one]
+    subscriptions = {
+        one: history.subscriptions[one]
         for history in (histories if owned else ())
         for one in owned[history.partition].subscriptions
         if kind == "account" or (kind, one) == ("subscription", name)
-    ]
+    }
     if subscriptions:
         yield read(first := histories[0], TERMS)
-        yield from _read_targets(replica, first, extend_times({}, 0, subscriptions, first.terms))
+        wanted = extend_times({}, 0, subscriptions.values(), first.terms)
+        yield from _read_targets(replica, first, wanted, set(subscriptions))
 
 
-def _read_targets(replica: JournalReplica, history: History, wanted: dict[str, Spans]) -> Iterator[_Stream]:
-    """Yields the events of each target that concern the times at which it is `wanted`."""
+def _read_targets(
+    replica: JournalReplica, history: History, wanted: dict[str, Spans], subscriptions: set[str] | None = None
+) -> Iterator[_Stream]:
+    """Yields the events of each target that concern the times at which it is `wanted`, and `subscriptions`
+    if they are given."""
     filed = replica.read_events(history.partition, [f"target/{one}" for one in wanted])
-    for (target, spans), items in zip(wanted.items(), filed.values(), strict=True):
+    for (target, spans), its in zip(wanted.items(), filed.values(), strict=True):
+        items = its if subscriptions is None else _omit_other_exclusions(its, subscriptions)
         times = EventTimes(history.terms.zone, items, (history.targets.get(target) or Timeline()).changed_at)
         yield _Stream(history.partition, items, times, partial(times.is_within, spans))
+
+
+def _omit_other_exclusions(items: list[bytes], subscriptions: set[str]) -> list[bytes]:
+    """Leaves out the events of each exclusion that has never applied to any of `subscriptions`."""
+    exclusion_of, applied = {}, set()
+    for item in items:
+        if b'"exclusion"' in item and "exclusion" in (fields := json.decode(decode_indexed(item).data)):
+            exclusion_of[item], only = str(fields["exclusion"]), fields.get("subscriptions")
+            if "starts_at" in fields and (not isinstance(only, list) or subscriptions & set(map(str, only))):
+                applied.add(exclusion_of[item])
+    return [item for item in items if item not in exclusion_of or exclusion_of[item] in applied]
 
 
 def _concerning(history: History, owned: Mapping[int, AccountIds], kind: SubjectKind, name: str) -> _Test:

@@ -119,6 +119,16 @@ def test_a_range_has_the_state_that_lasted_into_it_and_the_withdrawal_of_what_it
     ]
 
 
+def test_a_customer_has_only_the_exclusions_that_have_ever_applied_to_them():
+    story = november(TWO_HOURS)
+    story.record(excluded(*TWO_HOURS, "S-9", id="other"), withdrawn("2026-12-01 09:00", "other"))
+    story.record(excluded(*TWO_HOURS, id="narrowed"), excluded(*TWO_HOURS, "S-9", id="narrowed"))
+    story.record(excluded(*TWO_HOURS, "S-1", "S-9", id="own"))
+    own = [one.event["exclusion"] for one in listed(story, types=("exclu",))]
+    assert own == ["narrowed", "narrowed", "own"]
+    assert len(listed(story, "target", "app", types=("exclu",))) == 5
+
+
 def test_a_ticket_has_the_rejected_events_that_name_it_under_any_account():
     story = dispute()
     story.record(answered("2026-11-10 14:30", account="A-9"), answered("2026-11-10 14:30", "T-9"))
