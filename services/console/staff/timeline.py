@@ -33,7 +33,8 @@ def read_names(request: RequestContext, targets: Iterable[str]) -> Names:
 
 
 def list_lines(request: RequestContext, page: EventPage | None) -> list[TimelineLine]:
-    events = page.events if page else []
+    if not (events := page.events if page else []):
+        return []
     names = read_names(request, {str(one.event["target"]) for one in events if "target" in one.event})
     return [
         TimelineLine(one, *word_event(one, names), _link(one), json.dumps(one, indent=2, ensure_ascii=False))
