@@ -1,12 +1,20 @@
 """How a reader of sentences about the history wants things named."""
 
 from collections.abc import Callable, Mapping
+from functools import cache
 from typing import NamedTuple
 
 from garant.choices import Language
 from garant.money import format_amount
 from shared.figures.late_wording import late_locale
-from shared.locales.locale import Locale
+from shared.locales.locale import Locale, read_translations
+
+
+@cache
+def staff_locale(language: Language) -> Locale:
+    """The texts of `late_locale`, and those about events and verdicts, which only staff read."""
+    own = read_translations("shared.figures", "staff_translations", language)
+    return Locale(language, {**late_locale(language).translations, **own})
 
 
 class Names(NamedTuple):
@@ -21,7 +29,7 @@ class Names(NamedTuple):
 
     @property
     def locale(self) -> Locale:
-        return late_locale(self.language)
+        return staff_locale(self.language)
 
     def time(self, ms: int) -> str:
         return self.locale.instant(ms, self.zone)

@@ -36,6 +36,18 @@ def test_the_shared_texts_of_an_erasure_have_the_same_values_in_every_language(l
     assert [fields(texts[key]) for key in keys] == [fields(english[key]) for key in keys]
 
 
+@pytest.mark.parametrize("language", LANGUAGES)
+def test_events_and_verdicts_have_the_same_texts_and_values_in_every_language(language):
+    texts, english = (
+        {
+            key: fields(text)
+            for key, text in read_translations("shared.figures", "staff_translations", one).items()
+        }
+        for one in (language, "en")
+    )
+    assert texts == english
+
+
 @each_folder
 @pytest.mark.parametrize("language", LANGUAGES)
 def test_every_language_has_the_same_texts_with_the_same_values_in_them(

@@ -19,8 +19,7 @@ from services.audit.events.event_list import Selection, list_events
 from services.audit.replay.replica import JournalReplica
 from services.sla.checkpoints import event_index
 from shared.figures.event_wording import word_event
-from shared.figures.late_wording import late_locale
-from shared.figures.names import Names
+from shared.figures.names import Names, staff_locale
 from shared.kafka.blocking_reader import Record
 from tests.kit.effort import tries
 from tests.services.audit.kit.exclusions import excluded, withdrawn
@@ -196,7 +195,7 @@ def test_every_type_of_event_has_a_sentence():
     unlisted = {"TargetDeclared", "ProbeResults", "ProbeResult", "TargetsObserved", "TargetObserved"}
     unlisted |= {"ClockAdvanced", "RulesCorrected", "EventRejected", "DeadlineLifted"}
     names = {one.__name__.rstrip("V23") for one in get_args(events.Event | events.EmittedEvent)}
-    worded = {key.split("_")[1] for key in late_locale("en").translations if key.startswith("event_")}
+    worded = {key.split("_")[1] for key in staff_locale("en").translations if key.startswith("event_")}
     assert names - unlisted <= worded
 
 

@@ -16,7 +16,7 @@ from garant.client.status.verdicts import Discounting, PeriodReason, TicketReaso
 from garant.errors import InvalidRequest, NotFound
 from garant.time import HOUR, MINUTE
 from services.audit.verdicts.account_verdicts import Question, read_verdicts
-from shared.figures.late_wording import late_locale
+from shared.figures.names import staff_locale
 from shared.figures.verdict_wording import list_credits
 from shared.terms.credit_periods import is_credit_promised
 from tests.kit.effort import tries
@@ -349,7 +349,7 @@ def test_every_reason_has_a_sentence():
     keys = {f"why_part_{one}" for one in get_args(Discounting)}
     for prefix, reasons in ("period", PeriodReason), ("ticket", TicketReason):
         keys |= {f"why_{prefix}_{one}" for one in get_args(reasons) if one != "earned"}
-    assert keys <= late_locale("en").translations.keys()
+    assert keys <= staff_locale("en").translations.keys()
 
 
 @pytest.mark.parametrize(
