@@ -53,7 +53,7 @@ def test_an_exclusion_is_previewed_stated_and_withdrawn(olga: Page) -> None:
     expect(olga.locator("#credit-preview")).not_to_contain_text("vintners")
     assert find_accessibility_problems(olga) == []
     confirm.click()
-    expect(olga.locator("li", has_text="Flood <b>")).to_contain_text("brewers · Olga")
+    expect(olga.locator("li", has_text="brewers · Olga")).to_contain_text("Flood <b>")
     expect(olga.get_by_text("Has an exclusion")).to_be_visible()
 
     olga.get_by_role("button", name="Withdraw exclusion").click()
