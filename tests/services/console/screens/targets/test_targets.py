@@ -165,7 +165,7 @@ def test_downtime_is_corrected_by_keyboard(olga: Page, installation: dict[str, s
     expect(olga.get_by_role("heading", name="Resulting credits")).to_be_visible()
     olga.keyboard.press("Control+Enter")
     expect(olga.get_by_text("Uptime and credits are being recalculated")).to_be_visible()
-    expect(olga.get_by_text("The firewall dropped our probes")).to_be_visible()
+    expect(olga.get_by_text("The firewall dropped our probes · Olga")).to_be_visible()
     settings = KafkaSettings(bootstrap=f"127.0.0.1:{installation['GARANT_BROKER_PORT']}")
     events = [decode_event(record.value or b"") for record in read_topic(settings, UPTIME_CHANGES)]
     noon = int(datetime.combine(yesterday, time(12), ZoneInfo(ZONE)).timestamp()) * 1_000

@@ -84,7 +84,7 @@ def test_a_disagreement_leads_from_today_to_downtime_and_is_recorded_once(olga, 
     olga.goto(f"/targets/{name}")
     with olga.expect_request(lambda one: one.method == "POST") as sent:
         olga.get_by_role("button", name="Record as downtime").click()
-    expect(olga.get_by_text("Confirmed the report of oslo")).to_be_visible()
+    expect(olga.get_by_text("Confirmed the report of oslo · Olga")).to_be_visible()
     again = olga.request.post(sent.value.url, data=sent.value.post_data, headers=sent.value.all_headers())
     assert again.ok
     (correction,) = STATUS.get(f"/targets/{name}")["corrections"]
