@@ -77,15 +77,6 @@ class PresentHistories:
                 targets.setdefault((event.account, event.subscription), set()).update(event.targets)
         return targets
 
-    def owners_of(self, credit: str) -> set[tuple[int, str]]:
-        """The partition and the id of each subscription that a credit with this id could belong to."""
-        return {
-            (self.partition_of(event.account, record.partition), event.subscription)
-            for record in self._subscription_records
-            if isinstance(event := _decode(record), SubscriptionStarted)
-            and credit.startswith(f"{event.subscription}/")
-        }
-
     def read(self, partition: int, now: int) -> tuple[SlaProjection, int]:
         """Returns the projection of a partition at `now` (ms), and how many of its events the journal has not
         recorded yet. Ticket events count only once they are recorded."""

@@ -17,7 +17,6 @@ MOST_CREDITS = 100
 
 _Hundredths = Annotated[int, Field(ge=0, lt=2**63)]
 CreditOutcome = Literal["open", "ending", "forfeits", "settled", "to-take-back"]
-"""The kind "document" stands for an invoice or a credit note from an external billing system."""
 Tax = Literal["vat", "gst", "none"]
 
 
