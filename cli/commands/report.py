@@ -15,7 +15,7 @@ from garant.client import BILLING, STATUS, RequestRefused
 from garant.client.billing.credits import SUM_GOODWILL, GoodwillSums
 from garant.client.billing.customers import LIST_CUSTOMERS
 from garant.client.status.report import (
-    POLL_REPORT,
+    GET_REPORT,
     CustomerReport,
     MonthReport,
     Report,
@@ -66,7 +66,7 @@ def report(
         raise click.UsageError("Choose either --json or --csv.")
     lists_customers = by == "customer" or as_json
     query: dict[str, Any] = {"from": first, "to": last, "limit": None if lists_customers else 0}
-    ask = partial(STATUS.call, POLL_REPORT, account=account, as_of=as_of, **query)
+    ask = partial(STATUS.call, GET_REPORT, account=account, as_of=as_of, **query)
     if (found := ask()) is None:
         click.echo("Replaying the journal, which can take a few minutes.", err=True)
     while found is None:  # the service waits a moment before each answer

@@ -147,6 +147,5 @@ class Report(Figures):
     )
 
 
-GET_REPORT = Endpoint("GET", "/report", Report)
-POLL_REPORT = Endpoint[Report | None]("GET", "/report", Report)
-"""The same route for a request that may have `as_of`. Ask again while the answer is None."""
+GET_REPORT = Endpoint[Report | None]("GET", "/report", Report)
+"""The report's route. With `as_of`, the answer is None until the replay is done, so ask again."""

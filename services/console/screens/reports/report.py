@@ -13,7 +13,7 @@ from fastapi.responses import Response
 from garant.client import RequestRefused, ServiceAway
 from garant.client.billing.credits import SUM_GOODWILL, GoodwillSums
 from garant.client.billing.customers import GET_CUSTOMER_NAMES, LIST_CUSTOMERS
-from garant.client.status.report import POLL_REPORT, Report
+from garant.client.status.report import GET_REPORT, Report
 from garant.client.tokens import TokenMissing
 from garant.time import format_instant
 from services.console.screens.reports.charts import draw_charts
@@ -65,7 +65,7 @@ def _read_as_of(request: RequestContext, scope: dict[str, Any]) -> int | None:
 def _ask_report(request: RequestContext, as_of: int | None, query: dict[str, Any]) -> Report | None:
     """Returns the report, or None while the status service replays the journal to the time `as_of`."""
     query = query | {"as_of": None if as_of is None else format_instant(as_of)}
-    return request.status.call(POLL_REPORT, **query)
+    return request.status.call(GET_REPORT, **query)
 
 
 @SCREEN.get()
