@@ -24,8 +24,8 @@ _BILLING_TIMEOUT_S = 5
 
 
 def read_verdicts(name: str, period: str | None, kind: Any, as_of: str | None, full_replay: bool) -> Verdicts:
-    """Asks the status service, or else Kafka, which is all that an auditor may have. A `full_replay`
-    trusts neither that service nor the checkpoints. Raises OperatorError."""
+    """Reads the verdicts from the status service, or from Kafka if that service cannot be asked. A
+    `full_replay` uses neither the service nor the checkpoints. Raises OperatorError."""
     with suppress(ServiceAway, TokenMissing):
         timeout_s = _REPLAY_TIMEOUT_S if as_of else None
         if not full_replay:

@@ -1,4 +1,4 @@
-"""How a reader of sentences about the history wants things named."""
+"""The language, time zone and display names with which events and verdicts are worded for staff."""
 
 from collections.abc import Callable, Mapping
 from functools import cache

@@ -21,6 +21,7 @@ Discounting = Literal[
     "not_covered",
     "correction",
 ]
+OutageReason = Literal["earned", "short", "lasts", "no_fee"]
 PeriodReason = Literal[
     "earned",
     "kept",
@@ -91,7 +92,7 @@ class OutageVerdict(Figures):
     discounts: list[OutagePart] = Field(description="The parts that do not count")
     additions: list[OutagePart] = Field(description="The parts that corrections or imports state, not probes")
     longer_than_ms: int | None = Field(description="From which length an outage earns a credit of its own")
-    reason: Literal["earned", "short", "lasts", "no_fee"] = Field(description="Why it has one, or has none")
+    reason: OutageReason = Field(description="Why it has one, or has none")
     credits: list[EarnedCredit]
 
 

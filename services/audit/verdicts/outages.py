@@ -11,7 +11,7 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from garant.client.status.verdicts import Discounting, OutagePart, OutageVerdict
+from garant.client.status.verdicts import Discounting, OutagePart, OutageReason, OutageVerdict
 from garant.events import DowntimeCorrected
 from garant.time import MINUTE
 from services.audit.explanations.recalculation import recalculate
@@ -128,7 +128,6 @@ class PeriodOutages:
             credits = [
                 *filter(None, (describe_earned(self._whole, recalculate(self._whole, id)) for id in ids))
             ]
-            lasts = outage[1] >= self._now or not all(one.ended for one in self._pieces[outage])
             over_limit, late = (
                 sum(total_ms(clip(counted, *span)) for span in overlapping(spans, *outage))
                 for spans in (self._within_notice, self._without_notice)
@@ -146,15 +145,18 @@ class PeriodOutages:
                 discounts=parts.discounts,
                 additions=self._find_additions(outage),
                 longer_than_ms=terms.outage.longer_than_ms if terms.outage and terms.uptime else None,
-                reason="earned"
-                if credits
-                else "no_fee"
-                if self._long[outage]
-                else "lasts"
-                if lasts
-                else "short",
+                reason=self._find_reason(outage, has_credit=bool(credits)),
                 credits=credits,
             )
+
+    def _find_reason(self, outage: DownSpan, has_credit: bool) -> OutageReason:
+        """Says why `outage` has earned a credit of its own, or why not."""
+        if has_credit:
+            return "earned"
+        if self._long[outage]:
+            return "no_fee"
+        lasts = outage[1] >= self._now or not all(one.ended for one in self._pieces[outage])
+        return "lasts" if lasts else "short"
 
     def _find_additions(self, outage: DownSpan) -> list[OutagePart]:
         parts = _Parts(outage)

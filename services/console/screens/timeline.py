@@ -29,7 +29,7 @@ _TYPES = {
 
 @SCREEN.get()
 def show(request: StaffRequest, after: str = "") -> Response:
-    """A page of the events of a customer, a target, or the customer's `ticket`."""
+    """Shows a page of the events of one customer, target or ticket."""
     filters = {name: value for name, value in request.request.query_params.items() if name != "after"}
     form = request.form = Form(filters, request.locale)
     account = request.pickers["customers"].read_one("customer", required=False, unknown="accept")

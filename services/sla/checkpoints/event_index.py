@@ -23,8 +23,8 @@ INPUT = -1
 
 _UNPACKED_BYTES = 2 * 2**20
 _SHARDS = 256
-"""A read unpacks one shard of each segment in memory, and a year can leave dozens. So the shards are
-small."""
+"""The number of shards in a segment that is packed in memory. It is high because a read unpacks one shard of
+every segment, and a year of history can have dozens of segments."""
 
 
 class IndexedEvent(Struct, array_like=True, gc=False):

@@ -88,11 +88,9 @@ def read_entry(record: KafkaRecord, topic: Topic) -> tuple[NewEntry, str | None]
     if problem is not None:
         data, type_name = CLOCK_ADVANCED, ClockAdvanced.__name__
     source = Source(topic.name, record.partition, record.offset)
-    cause, sender = (
-        cause_of(record, topic.name),
-        (author_of(record.headers), read_name(record.headers, "ce_source")),
-    )
-    return NewEntry(data, type_name or "", source, origin, cause, record.timestamp, *sender), problem
+    cause, author = cause_of(record, topic.name), author_of(record.headers)
+    producer = read_name(record.headers, "ce_source")
+    return NewEntry(data, type_name or "", source, origin, cause, record.timestamp, author, producer), problem
 
 
 def find_problem(data: bytes, type_name: str | None, topic: Topic) -> str | None:
